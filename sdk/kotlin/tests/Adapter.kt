@@ -3,15 +3,18 @@
 package im.roost
 
 import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.CoroutineStart
 import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.cancelChildren
 import kotlinx.coroutines.channels.Channel
+import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.flow.first
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.runBlocking
 import kotlinx.coroutines.withContext
 import org.json.JSONObject
 import java.io.File
+import java.security.MessageDigest
 import kotlin.io.encoding.Base64
 import kotlin.time.Duration.Companion.milliseconds
 
@@ -40,12 +43,25 @@ private fun emit(vararg fields: Pair<String, Any?>) {
 
 private suspend fun open(fields: JSONObject): Roost = with(fields) {
     val store = string("store")?.let { SqlStore(File(it)) } ?: MemoryStore()
-    val limit = number("cache_bytes") ?: (8L shl 20)
-    val roost = Roost.open(list("nodes"), getString("user"), store, string("device"), optBoolean("background"), cacheBytes = limit) {
-        string("token") ?: emit("token" to true).let { tokens.receive() }
-    }
+    val roost = Roost.open(
+        list("nodes"),
+        getString("user"),
+        store,
+        string("device"),
+        optBoolean("background"),
+        cacheBytes = number("cache_bytes") ?: (8L shl 20),
+        mediaBytes = number("media_bytes") ?: (64L shl 20),
+    ) { token(fields) }
     clients[optString("client")] = Client(roost)
     roost
+}
+
+private suspend fun token(fields: JSONObject) = fields.string("token") ?: emit("token" to true).let { tokens.receive() }
+
+private suspend fun receive(fields: JSONObject): Any = with(fields) {
+    val timeout = optLong("timeout_ms", 4_000).milliseconds
+    val received = Roost.receive(list("nodes"), getString("user"), SqlStore(File(getString("store"))), timeout) { token(fields) }
+    mapOf("messages" to received.map { snapshot(it.message) + ("conversation" to it.conversation) })
 }
 
 private fun CoroutineScope.forwardEvents(roost: Roost) {
@@ -67,7 +83,12 @@ private fun CoroutineScope.forwardEvents(roost: Roost) {
 }
 
 private suspend fun CoroutineScope.respond(id: Any, operation: String, fields: JSONObject) = try {
-    val result = if (operation == "open") open(fields) else clients.getValue(fields.optString("client")).perform(operation, fields)
+    val result = when (operation) {
+        "open" -> open(fields)
+        "receive" -> receive(fields)
+        "finish_logouts" -> mapOf("done" to Roost.finishLogouts(File(fields.getString("folder"))))
+        else -> clients.getValue(fields.optString("client")).perform(operation, fields)
+    }
     if (result is Roost && fields.optBoolean("listen")) forwardEvents(result)
     emit("id" to id, "ok" to if (result is Map<*, *> || result is JSONObject) result else JSONObject())
 } catch (error: RoostException) {
@@ -78,6 +99,8 @@ private suspend fun CoroutineScope.respond(id: Any, operation: String, fields: J
 
 private class Client(val roost: Roost) {
     private val histories = HashMap<String, History>()
+    private val lists = HashMap<String, Pair<ConversationList, Int>>()
+    private var slowListener: Channel<Long>? = null
 
     suspend fun perform(operation: String, fields: JSONObject): Any = with(fields) {
         val id = optString("conversation")
@@ -111,6 +134,11 @@ private class Client(val roost: Roost) {
             "download" -> roost.download(getString("file"), File(getString("path")), id, seq)
             "view" -> view(optInt("older"), optBoolean("timelines", true))
             "timeline" -> timeline(fields)
+            "list" -> list(getString("name"), getInt("length"))
+            "draft" -> roost.setDraft(id, string("body")?.let { Draft(it, number("reply_to"), number("edit")) })
+            "media" -> snapshot(roost.media(id, seq, optInt("index")))
+            "log" -> log()
+            "take_events" -> takeEvents(getInt("count"))
             "file_url" -> mapOf("url" to roost.fileUrl(getString("file"), id, seq))
             "sync" -> roost.sync(optLong("timeout_ms", 25_000).milliseconds)
             "background" -> roost.background()
@@ -146,6 +174,31 @@ private class Client(val roost: Roost) {
         return mapOf("id" to file.id, "name" to file.name, "content_type" to file.contentType, "size" to file.size)
     }
 
+    private suspend fun log(): Any {
+        // Any call waits for the client's thread, which has then begun the earlier ones, such as a logout.
+        if (roost.status.value != Status.Closed) roost.draft("")
+        return mapOf("text" to roost.debugLog())
+    }
+
+    /** A listener that reads only when it is asked to. */
+    private suspend fun takeEvents(count: Int): Any {
+        val seqs = slowListener ?: Channel<Long>().also { channel ->
+            slowListener = channel
+            CoroutineScope(currentCoroutineContext()).launch(start = CoroutineStart.UNDISPATCHED) {
+                roost.events.collect { if (it is Event.Received) channel.send(it.message.seq) }
+            }
+        }
+        return mapOf("seqs" to List(count) { seqs.receive() })
+    }
+
+    private suspend fun list(name: String, length: Int): Any {
+        val (list, shown) = lists[name] ?: (roost.list(length) to length)
+        if (length > shown) list.more(length - shown)
+        lists[name] = list to maxOf(length, shown)
+        val (rows, hasMore) = list.window.value
+        return mapOf("conversations" to rows.map { snapshot(it.conversation, null) + snapshot(it) }, "has_more" to hasMore)
+    }
+
     private suspend fun timeline(fields: JSONObject) = with(fields) {
         val history = histories.getOrPut(getString("name")) {
             roost.history(null, getString("conversation"), number("around"), number("thread"), number("max_length")?.toInt())
@@ -161,8 +214,11 @@ private class Client(val roost: Roost) {
             val history = histories.getOrPut(one.id) { roost.history(peer, one.id.takeIf { peer == null }) }
             if (older > 0) history.older(older)
         }
+        val rows = if (roost.status.value == Status.Closed) emptyList() else roost.list(Int.MAX_VALUE).use { it.window.value.rows }
+        val details = rows.associate { it.conversation.id to snapshot(it) }
         return mapOf(
-            "conversations" to roost.conversations.value.map { snapshot(it, histories[it.id]?.timeline?.value) },
+            "conversations" to roost.conversations.value.map { snapshot(it, histories[it.id]?.timeline?.value) + details[it.id].orEmpty() },
+            "durable" to roost.isDurable.value,
             "outbox" to (roost.outbox.value + roost.pendingChanges.value).map(::snapshot),
             "catching_up" to roost.isCatchingUp.value,
             "status" to roost.status.value.javaClass.simpleName.lowercase(),
@@ -184,6 +240,15 @@ private fun snapshot(conversation: Conversation, timeline: Timeline?) = with(con
     ) + snapshot(timeline)
 }
 
+private fun snapshot(row: ListRow): Map<String, Any?> = mapOf(
+    "draft" to row.draft?.run { mapOf("body" to body, "reply_to" to replyTo, "edit" to edit).filterValues { it != null } },
+    "unsent" to row.pending.map { it.body },
+    "senders" to row.senders.mapValues { it.value.name },
+)
+
+private fun snapshot(file: File): Map<String, Any?> =
+    mapOf("path" to file.path, "sha256" to MessageDigest.getInstance("SHA-256").digest(file.readBytes()).toHexString())
+
 private fun snapshot(timeline: Timeline?): Map<String, Any?> = mapOf(
     "messages" to timeline?.messages.orEmpty().map(::snapshot),
     "pending" to timeline?.pending.orEmpty().map { it.body },
@@ -198,6 +263,7 @@ private fun snapshot(entry: Outgoing): Map<String, Any?> = with(entry) {
         "body" to body,
         "error" to error?.code,
         "conflict" to isConflict,
+        "durable" to isDurable,
         "operation" to operation,
         "paths" to localFiles.map { it.file.path },
     )

@@ -1,7 +1,6 @@
 package im.roost
 
 import kotlinx.coroutines.flow.MutableStateFlow
-import org.json.JSONException
 import org.json.JSONObject
 import java.util.UUID
 
@@ -15,21 +14,35 @@ internal fun randomId() = UUID.randomUUID().toString()
  *
  * Like all internal state, it is confined to the client's thread. "The store" in docs/clients.md describes the records.
  */
-internal class Cache(private val store: Store, val user: String, device: String?, val maxBytes: Long) {
+internal class Cache(private val disk: Store, val user: String, device: String?, val maxBytes: Long, mediaBytes: Long) {
+    private val store = Overlay(disk)
+
     @Volatile var meta = Meta(json("user" to user, "device" to (device ?: randomId())))
         private set
     val conversations = HashMap<String, ConversationRecord>()
     val outbox = LinkedHashMap<String, OutboxEntry>()
     val loss = MutableStateFlow<StoreLoss?>(null)
     val now get() = System.currentTimeMillis() + meta.clockOffset
-    val stagedFiles = StagedFiles(store.path)
+    val files = StoredFiles(disk.path, mediaBytes, conversations)
+    val log = DebugLog()
+    val durability = Durability()
+    val evictionPause = Cooldown()
+
+    /** Whether evicted messages can be fetched again now. */
+    var isOnline = false
+
+    /** The size of the evictable messages. */
+    var totalBytes = 0L
+        private set
 
     /** Profiles by user ID; null for a user without a profile. Each conversation is saved with the profiles that it displays. */
     val profiles = HashMap<String, JSONObject?>()
     var haveProfilesChanged = true
+    var watchedUsers = emptySet<String>()
+    private var pruneProfilesAt = 0
 
-    /** Called after each commit, with the IDs of the conversations that changed. */
-    var onCommit: (Set<String>) -> Unit = {}
+    /** Called after each transaction, with the IDs of the conversations that changed, or with null if all may have. */
+    var onCommit: (Set<String>?) -> Unit = {}
 
     /** Called before recovery reloads all conversations and outbox entries. Any task that references the old objects must stop. */
     var onFailure: (RoostException) -> Unit = {}
@@ -37,53 +50,114 @@ internal class Cache(private val store: Store, val user: String, device: String?
     private val changed = HashSet<String>()
     private var nextKey = CONVERSATIONS + 1
     private var isLoaded = false
-    private val unusedFiles = ArrayList<JSONObject>()
+    private var wasReloaded = false
+    private val dueRows = DueRows(conversations, ::needsWork)
 
     /** A random ID for this period of holding the lock. Commits store it, which reveals another client's writes. */
     private var writerId = ""
 
+    /** False while the client works without its store, which could not be opened. */
+    val isOpen get() = store.isAttached
+
+    /** The conversations that may need something from the sync loop. */
+    val due get() = dueRows.at(now)
+
+    /** Whether skipped items may have changed a retention that is not known yet. */
+    val isSkipping get() = meta.hasSkipped || due.any { it.hasGap }
+
     /**
-     * Call this after acquiring the store's lock. Loads the store, unless this is a reopening and no other client has written to it since. Returns
-     * whether it was loaded.
+     * Call this after acquiring the store's lock. Loads the store, unless this is a reopening and no other client has written to it since, and
+     * applies its inbox. Returns whether memory has changed.
      */
-    fun open(isReopening: Boolean): Boolean {
+    fun open(isReopening: Boolean, sweeps: Boolean = true): Boolean {
         writerId = randomId()
         try {
             // `turn` is the stored name of `writerId`.
-            if (isReopening && isLoaded && readAll(META).firstOrNull()?.second?.text("turn") == meta.writerId) return false
-            load()
-            stagedFiles.sweep(outbox.values.flatMap { it.localFiles })
+            val isCurrent = isReopening && isLoaded && readAll(META).firstOrNull()?.second?.text("turn") == meta.writerId
+            if (!isCurrent) load()
+            if (!isCurrent && sweeps) files.sweep(outbox.values)
+            val hadInbox = applyInbox()
+            // An empty commit creates the store, migrates an older format, or shows whether a failed store works again.
+            if (meta.writerId == null || !durability.isDurable) write {}
+            return !isCurrent || hadInbox
         } catch (error: RoostException) {
             if (error.code != CORRUPT) throw error
             replaceCorrupt(error, isOutboxLost = true)
+            return true
         }
-        // An empty commit migrates an older format. If the disk is full, a later commit does.
-        if (meta.writerId == null) orNull { write {} }
-        return true
     }
 
-    /** Runs one transaction. */
+    /** Continues with an empty store in memory, until [adoptStore]. */
+    fun detach() {
+        log.add("the store cannot be opened")
+        startEmpty(isAttached = false)
+        outbox.clear()
+        durability.fail()
+        write {}
+    }
+
+    /** Throws unless [adoptStore] may follow. Call this after acquiring the store's lock. */
+    fun probeStore() {
+        try {
+            decoding { disk.read(META, 0L..0L, 1, ascending = true).firstOrNull()?.let { Meta.checked(JSONObject(it.second), user) } }
+        } catch (error: RoostException) {
+            if (error.code != CORRUPT) throw error
+        }
+    }
+
+    /** Replaces the store in memory with the application's, and carries the outbox and the drafts over. */
+    fun adoptStore() {
+        val entries = outbox.values.toList()
+        val drafts = conversations.mapValues { it.value.draft }.filterValues { it != null }
+        val publish = onCommit
+        // Publish nothing until the entries are back.
+        onCommit = {}
+        outbox.clear()
+        startEmpty(isAttached = true)
+        durability.retryNow()
+        orNull { open(isReopening = false, sweeps = false) } ?: detach()
+        onCommit = publish
+        wasReloaded = true
+        write {
+            for (entry in entries) if (entry.clientId !in outbox) enqueue(entry.toJson()).earlier = entry.earlier
+            for ((id, draft) in drafts) markDirty(id).draft = draft
+        }
+    }
+
+    /** Call this before releasing the store's lock. What a last commit cannot store is dropped, and the next [open] loads the store. */
+    fun release() {
+        if (!isOpen || durability.isDurable || orNull { commit() } == true) return
+        store.reset(isAttached = true)
+        files.releasedCopies.clear()
+        isLoaded = false
+    }
+
+    /** Runs one transaction. If its commit fails, it stays in memory for a later one: see [durability]. */
     fun <T> write(change: () -> T): T {
         var firstNewKey = INFINITY
         val result = try {
             if (!isLoaded) load()
             firstNewKey = nextKey
-            change().also { commit() }
+            change().also { persist() }
         } catch (error: Exception) {
             // Drop this transaction's new entries: recovery from corruption rewrites the outbox from memory, and would revive a failed send.
             outbox.values.removeAll { it.key >= firstNewKey }
             recover(error.asRoost())
             throw error
         }
-        onCommit(changed.toSet().also { changed.clear() })
+        val ids = changed.toSet().takeUnless { wasReloaded }
+        changed.clear()
+        wasReloaded = false
+        onCommit(ids)
         return result
     }
 
-    /** Rolls back, and reloads the last commit. If the reload fails too, the next transaction retries it. */
+    /** Rolls back, and reloads the last transaction. If the reload fails too, the next transaction retries it. */
     fun recover(error: RoostException) {
         onFailure(error)
-        store.rollback()
-        unusedFiles.clear()
+        log.add("transaction: ${error.code}")
+        store.undo()
+        files.releasedCopies.clear()
         isLoaded = false
         val failure = runCatching { load() }.exceptionOrNull()?.asRoost()
         if (error.code == CORRUPT || failure?.code == CORRUPT) runCatching { replaceCorrupt(error, isOutboxLost = false) }
@@ -101,15 +175,24 @@ internal class Cache(private val store: Store, val user: String, device: String?
     fun mergeProfiles(users: Collection<String>, found: JSONObject) {
         val updated = users.associateWith(found::optJSONObject).filter { (user, profile) -> user !in profiles || "$profile" != "${profiles[user]}" }
         if (updated.isEmpty()) return
+        if (profiles.size > pruneProfilesAt) {
+            profiles.keys.retainAll(watchedUsers + users + conversations.values.flatMap { it.namedUsers })
+            pruneProfilesAt = 2 * profiles.size + 1_000
+        }
         profiles += updated
-        changed += conversations.filterValues { it.displayedUsers.any(updated::containsKey) }.keys
+        changed += conversations.filterValues { it.namedUsers.any(updated::containsKey) }.keys
         haveProfilesChanged = true
     }
 
     /** Returns a conversation's record, creating it if necessary, and marks it dirty so that the next commit saves it. */
     fun markDirty(id: String): ConversationRecord {
         changed += id
-        return conversations.getOrPut(id) { ConversationRecord(nextKey++, json("id" to id)) }
+        return conversations.getOrPut(id) { ConversationRecord(nextKey++, json("id" to id)) }.also(dueRows::add)
+    }
+
+    /** Marks the conversations stale that were read after the position, when no node vouches for them. */
+    fun doubtNewerRows() {
+        for (conv in conversations.values) if (conv.applied > meta.applied) markStale(conv.id)
     }
 
     /** Deletes a conversation's record and messages. */
@@ -117,6 +200,7 @@ internal class Cache(private val store: Store, val user: String, device: String?
         val conv = conversations.remove(id) ?: return
         changed += id
         delete(conv, 0..INFINITY)
+        totalBytes -= conv.countedBytes
         store.delete(CONVERSATIONS, conv.key..conv.key)
     }
 
@@ -138,7 +222,9 @@ internal class Cache(private val store: Store, val user: String, device: String?
         val (seq, text) = message.seq to json.toString()
         if (seq <= conv.clearedTo) return
         if (seq > conv.retainedUpTo) conv.bytes += text.toByteArray().size - size(conv, seq..seq)
+        if (seq <= conv.retainedUpTo) durability.uncommittedBytes += text.length
         store.put(conv.key, seq, text)
+        conv.addSender(message.sender, seq)
         conv.purgeAt = minOf(conv.purgeAt, conv.expiry(message))
         if (conv.last?.long("seq") == seq) conv.edit { put("last", json) }
         for (window in conv.windows) window.put(message)
@@ -148,6 +234,11 @@ internal class Cache(private val store: Store, val user: String, device: String?
         if (seqs.isEmpty()) return
         conv.bytes -= size(conv, seqs)
         store.delete(conv.key, seqs)
+        conv.media.entries.removeAll { (name, messages) ->
+            messages.removeAll { it in seqs }
+            messages.isEmpty().also { if (it) files.releaseMedia(name) }
+        }
+        forgetSenders(conv, seqs)
         for (window in conv.windows) window.delete(seqs)
     }
 
@@ -167,25 +258,97 @@ internal class Cache(private val store: Store, val user: String, device: String?
     fun enqueue(json: JSONObject) = OutboxEntry(nextKey++, json).also {
         save(it)
         outbox[it.clientId] = it
+        durability.uncommittedEntries += it.clientId
     }
 
     fun save(entry: OutboxEntry) = store.put(OUTBOX, entry.key, entry.toJson().toString())
 
-    fun dequeue(clientId: String) = outbox.remove(clientId)?.also {
+    fun isCommitted(entry: OutboxEntry) = entry.clientId !in durability.uncommittedEntries
+
+    /** Removes an entry. Its files move to the media cache if it was stored as the message [sent]. */
+    fun dequeue(clientId: String, sent: Pair<ConversationRecord, Message>? = null) = outbox.remove(clientId)?.also {
         store.delete(OUTBOX, it.key..it.key)
-        unusedFiles += it.localFiles
+        files.releaseCopies(it, sent)
     }
 
-    private fun commit() {
+    /** Ends a transaction, and commits it unless the store has just failed. */
+    private fun persist() {
+        stage()
+        if (isOpen && (durability.isDurable || durability.isRetryDue) && !commit() && !commitAfterEviction()) durability.fail()
+        store.keep()
+        files.removeMedia()
+    }
+
+    private fun stage() {
         for (conv in changed.mapNotNull(conversations::get)) {
-            val savedProfiles = conv.displayedUsers.filter(profiles::containsKey).associateWith { profiles[it] ?: JSONObject.NULL }
+            val savedProfiles = conv.namedUsers.filter(profiles::containsKey).associateWith { profiles[it] ?: JSONObject.NULL }
             store.put(CONVERSATIONS, conv.key, conv.toJson().put("profiles", json(savedProfiles)).toString())
+            count(conv)
         }
         meta.writerId = writerId
         store.put(META, 0, meta.toJson().put("records", conversations.size + outbox.size).toString())
-        store.commit()
-        stagedFiles.remove(unusedFiles)
-        unusedFiles.clear()
+    }
+
+    private fun commitAfterEviction(): Boolean {
+        if (!durability.isDurable && !isOnline) return false
+        files.media.sweep()
+        makeRoom()
+        stage()
+        return commit()
+    }
+
+    /** Returns whether the store has taken everything. It throws only for corruption. */
+    private fun commit(): Boolean {
+        try {
+            store.commit()
+        } catch (error: RoostException) {
+            log.add("commit: ${error.code}")
+            return if (error.code == CORRUPT) throw error else false
+        }
+        if (!durability.isDurable) log.add("durable")
+        durability.reset()
+        files.disposeCopies()
+        return true
+    }
+
+    /** Applies what notification handlers have stored. Returns whether there was anything. */
+    private fun applyInbox(): Boolean {
+        val pages = readAll(INBOX).map { it.second }.ifEmpty { return false }
+        val turn = meta.writerId
+        log.add("inbox: ${pages.size} pages")
+        runCatching {
+            write {
+                store.delete(INBOX, 0..INFINITY)
+                for (page in pages.filter { it.text("turn") == turn }) {
+                    if (!page.flag("cache_valid")) doubtNewerRows()
+                    meta.replayAfter = meta.replayAfter ?: meta.after
+                    applyPush(page)
+                }
+            }
+        }.onFailure {
+            // The position has not moved, so the node sends these items again.
+            write { store.delete(INBOX, 0..INFINITY) }
+        }
+        return true
+    }
+
+    /** Removes the senders whose newest message was in [seqs], unless they have an older one nearby. */
+    private fun forgetSenders(conv: ConversationRecord, seqs: LongRange) {
+        val lost = conv.senders.filterValues { it in seqs }.keys.toHashSet().ifEmpty { return }
+        conv.senders -= lost
+        for (message in messages(conv, 0..<seqs.first).take(SENDER_SEARCH)) {
+            if (lost.remove(message.getString("sender"))) conv.addSender(message.getString("sender"), message.getLong("seq"))
+            if (lost.isEmpty()) return
+        }
+    }
+
+    private fun count(conv: ConversationRecord) {
+        totalBytes += conv.bytes - conv.countedBytes
+        conv.countedBytes = conv.bytes
+    }
+
+    private fun needsWork(conv: ConversationRecord) = with(conv) {
+        id in changed || isStale || hasGap || pendingReadSeq > 0 || needsBackfill || !namedUsers.all(profiles::containsKey)
     }
 
     /** The size of the evictable messages in a range. */
@@ -209,11 +372,11 @@ internal class Cache(private val store: Store, val user: String, device: String?
         }
     }
 
-    private fun readAll(space: Long) = records(space, ascending = true).map { (key, value) -> key to JSONObject(value) }.toList()
+    private fun readAll(space: Long) = decoding { records(space, ascending = true).map { (key, value) -> key to JSONObject(value) }.toList() }
 
-    private fun load() = try {
+    private fun load() = decoding {
         val first = readAll(META).firstOrNull()?.second
-        val stored = first?.let(::parseMeta)
+        val stored = first?.let { Meta.checked(it, user) }
         val storedConversations = readAll(CONVERSATIONS).map { (key, json) ->
             profiles += json.optJSONObject("profiles")?.fields().orEmpty().mapValues { it.value as? JSONObject }
             ConversationRecord(key, json)
@@ -227,36 +390,40 @@ internal class Cache(private val store: Store, val user: String, device: String?
         entries.associateByTo(outbox.apply { clear() }) { it.clientId }
         nextKey = (storedConversations.map { it.key } + entries.map { it.key } + CONVERSATIONS).max() + 1
         if (first?.long("version") == 1L) for (conv in storedConversations) markDirty(conv.id).bytes = size(conv, 0..INFINITY)
-        if (stored == null) commit()
+        totalBytes = 0
+        storedConversations.forEach(::count)
+        dueRows.reset()
         isLoaded = true
-    } catch (error: JSONException) {
-        throw RoostException(CORRUPT, "the store has an unreadable record", cause = error)
-    }
-
-    private fun parseMeta(json: JSONObject): Meta {
-        val version = json.getLong("version")
-        if (version > Meta.VERSION) throw RoostException("store_too_new", "the store has version $version, and this SDK reads ${Meta.VERSION}")
-        return Meta(json).also { if (it.user != user) throw RoostException("store_wrong_user", "the store belongs to ${it.user}, not $user") }
+        wasReloaded = true
     }
 
     private fun emptyMeta() = Meta(json("user" to user, "device" to meta.device, "logout_key" to meta.logoutKey))
 
+    /** Forgets everything but the device and the outbox in memory. */
+    private fun startEmpty(isAttached: Boolean) {
+        store.reset(isAttached)
+        conversations.clear()
+        totalBytes = 0
+        durability.uncommittedBytes = 0
+        meta = emptyMeta()
+        isLoaded = true
+        wasReloaded = true
+    }
+
     /** Moves a corrupt store aside, and starts an empty one with the same device and the in-memory outbox. */
     private fun replaceCorrupt(cause: RoostException, isOutboxLost: Boolean) {
         val lost = (if (isOutboxLost) "unsent messages, " else "") + "unsent read positions and until_delivered messages"
-        loss.value = StoreLoss(store.setAside(), isOutboxLost, "${cause.message}; $lost may be lost")
-        changed += conversations.keys
-        conversations.clear()
-        meta = emptyMeta()
+        loss.value = StoreLoss(disk.setAside(), isOutboxLost, "${cause.message}; $lost may be lost")
+        log.add("the store was corrupt")
+        startEmpty(isAttached = true)
+        files.media.sweep()
         outbox.values.forEach(::save)
-        commit()
-        isLoaded = true
+        durability.uncommittedEntries += outbox.keys
+        persist()
     }
 
     private companion object {
-        const val META = 0L
-        const val OUTBOX = 1L
-        const val CONVERSATIONS = 2L
         const val BATCH = 64
+        const val SENDER_SEARCH = 200
     }
 }

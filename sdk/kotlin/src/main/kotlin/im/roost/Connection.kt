@@ -22,7 +22,13 @@ internal class TimeoutExtension {
 }
 
 /** One WebSocket: matches responses to requests, and notices a silent node. */
-internal class Connection(http: OkHttpClient, node: HttpUrl, private val timeoutExtension: TimeoutExtension, private val onTime: (Long) -> Unit) {
+internal class Connection(
+    http: OkHttpClient,
+    node: HttpUrl,
+    private val timeoutExtension: TimeoutExtension,
+    private val log: DebugLog,
+    private val onTime: (Long) -> Unit,
+) {
     private class Pending(val operation: String, val bytes: Int, val response: CompletableDeferred<JSONObject>)
 
     private val frames = Channel<String>(Channel.UNLIMITED)
@@ -136,6 +142,7 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val timeout
 
     private fun handleResponse(request: Pending, frame: JSONObject) {
         val error = frame.optJSONObject("error")?.let { RoostException(it) }
+        if (error != null || (request.operation != "ping" && request.operation != "ack")) log.add("${request.operation}: ${error?.code ?: "ok"}")
         if (error == null) {
             val ok = frame.optJSONObject("ok") ?: JSONObject()
             if (request.operation != "ping") unavailableCount = 0

@@ -111,8 +111,9 @@ internal class ConnectionManager(private val engine: Engine, private val http: H
     }
 
     private suspend fun connect(node: HttpUrl) {
+        cache.durability.checkMemory()
         val token = http.token()
-        val connection = Connection(http.client, node, timeoutExtension) { cache.meta.clockOffset = it - System.currentTimeMillis() }
+        val connection = Connection(http.client, node, timeoutExtension, cache.log) { cache.meta.clockOffset = it - System.currentTimeMillis() }
         val inbox = ArrayList<JSONObject>()
         val stable = Cooldown()
         try {
@@ -124,9 +125,11 @@ internal class ConnectionManager(private val engine: Engine, private val http: H
                         engine.signal()
                     }
                 }
-                val connected = handshake(connection, token)
+                val isInBackground = engine.isInBackground
+                val connected = handshake(connection, token, isInBackground)
                 stable.start(5_000)
                 launch { connection.heartbeat() }
+                launch { reportBackground(connection, isInBackground) }
                 established = connection
                 http.prefer(node)
                 if (resume(connection, connected)) serve(node, Session(engine, connection, this, inbox, connected))
@@ -135,25 +138,34 @@ internal class ConnectionManager(private val engine: Engine, private val http: H
         } finally {
             if (session != null && stable.hasElapsed) failures = 0
             session = null
+            cache.isOnline = false
             established = null
             isCatchingUp.value = true
             connection.close()
         }
     }
 
-    private suspend fun handshake(connection: Connection, token: String): JSONObject {
+    /** Tells the node whenever the application enters or leaves the background. */
+    private suspend fun reportBackground(connection: Connection, initial: Boolean): Nothing {
+        var reported = initial
+        while (true) {
+            engine.until { engine.isInBackground != reported }
+            reported = engine.isInBackground
+            // A refused ping ends the connection.
+            connection.post("ping", json("background" to reported)).join()
+        }
+    }
+
+    private suspend fun handshake(connection: Connection, token: String, isInBackground: Boolean): JSONObject {
         val meta = cache.meta
-        val fields = json(
-            "token" to token,
-            "device" to json("id" to meta.device, "kind" to "app"),
-            "after" to meta.after,
-            "mark" to meta.mark,
-            "applied" to meta.applied,
+        val fields = meta.connectFields(token) + mapOf(
             "window" to if (meta.after == null) 0 else ITEM_WINDOW,
             "max_backlog" to MAX_BACKLOG,
+            "changes" to (meta.after != null),
+            "background" to isInBackground,
             "logout_key" to true,
         )
-        val response = connection.post("connect", fields)
+        val response = connection.post("connect", json(fields))
         try {
             val connected = withTimeoutOrNull(3_000L shl minOf(round, 3)) { response.await() } ?: throw connectionLost("the node does not respond")
             val user = connected.getString("user")
@@ -176,23 +188,20 @@ internal class ConnectionManager(private val engine: Engine, private val http: H
             Fetcher(cache, connection).fullResync(connected)?.let(restores::add)
             return false
         }
-        if (after == null || !isResumed || meta.limits.long("window") == 0L || connected.getLong("tail") - after > MAX_BACKLOG) {
-            cache.write { cache.skipAhead(connected) }
-            return false
-        }
+        val skips = after == null || !isResumed || meta.limits.long("window") == 0L || connected.getLong("tail") - after > MAX_BACKLOG
         cache.write {
-            for (conv in cache.conversations.values) {
-                if (conv.applied > cache.meta.applied) cache.markStale(conv.id)
-                conv.hasFreshReceipts = false
-            }
-            cache.meta.advance(checkNotNull(cache.meta.after), connected)
+            if (!connected.flag("cache_valid")) cache.doubtNewerRows()
+            for (conv in cache.conversations.values) conv.hasFreshReceipts = false
+            if (skips) cache.skipAhead(connected) else cache.meta.advance(checkNotNull(cache.meta.after), connected)
         }
-        return true
+        return !skips
     }
 
     private suspend fun CoroutineScope.serve(node: HttpUrl, started: Session) {
         session = started
+        cache.isOnline = true
         report(Status.Online(node.toString()))
+        cache.log.add("node ${node.host()}:${node.port()}")
         launch { engine.outbox.run(started) }
         launch { retrying { engine.sendLogouts() } }
         engine.ephemeral.start(started)
@@ -201,6 +210,13 @@ internal class ConnectionManager(private val engine: Engine, private val http: H
 
     fun report(new: Status) {
         status.value = new
+        cache.log.add(
+            when (new) {
+                is Status.Connecting -> "connecting ${new.error?.code.orEmpty()}".trim()
+                is Status.Online -> "online"
+                else -> "$new".lowercase()
+            },
+        )
         engine.signal()
     }
 

@@ -12,7 +12,6 @@ import kotlinx.coroutines.cancelAndJoin
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.delay
 import kotlinx.coroutines.ensureActive
-import kotlinx.coroutines.flow.MutableSharedFlow
 import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.flow.first
 import kotlinx.coroutines.flow.update
@@ -27,23 +26,34 @@ import kotlin.time.Duration
 
 private val DURABLE = setOf("edit", "recall", "react", "leave")
 
+/** How long background work may make no progress. One chunk of an upload can take longer than a request. */
+private const val STALL_MS = 25_000L
+private const val UPLOAD_STALL_MS = 60_000L
+
+internal fun newThread() = Executors.newSingleThreadExecutor { Thread(it, "roost").apply { isDaemon = true } }.asCoroutineDispatcher()
+
 /** The implementation behind [Roost]. It owns the cache, connection, outbox and views, and runs them all on one thread. */
 internal class Engine(val http: Http, store: Store, val cache: Cache, val logouts: PendingLogouts, var isInBackground: Boolean) {
-    private val thread = Executors.newSingleThreadExecutor { Thread(it, "roost").apply { isDaemon = true } }.asCoroutineDispatcher()
+    private val thread = newThread()
     private val job = SupervisorJob()
-    private val scope = CoroutineScope(thread + job)
+    val scope = CoroutineScope(thread + job)
     private val changes = MutableStateFlow(0L)
 
     /** The unfinished calls, each with its ordering key (lane): its conversation, or else its operation. Calls in one lane run in order. */
     private val lanes = LinkedHashMap<Job, String>()
     private val ended = CompletableDeferred<Unit>()
     private var activeCalls = 0
+    private var activeSyncs = 0
+    private val stall = Cooldown()
+
+    /** Runs after the list's profiles were refreshed, so that a return to the application need not read them again. */
+    val listProfilesPause = Cooldown()
 
     @Volatile var isLoggingOut = false
     val isClosing = AtomicBoolean()
     val access = StoreAccess(this, store)
     val fileUrls = FileUrls(http)
-    val events = MutableSharedFlow<Event>(extraBufferCapacity = Int.MAX_VALUE)
+    val events = EventQueue(::signal)
     val outbox = Outbox(this)
     val views = Views(cache)
     val ephemeral = EphemeralState(this)
@@ -54,12 +64,15 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
     val version get() = changes.value
 
     val needsConnection get() = access.isHeld && hasWork
-    val hasWork
-        get() = !isInBackground || activeCalls > 0 || cache.outbox.values.any { it.error == null } ||
-            cache.conversations.values.any { it.pendingReadSeq > 0 }
+    val hasWork get() = !isInBackground || activeSyncs > 0 || (!stall.hasElapsed && hasRequests)
+    private val hasRequests get() = activeCalls > 0 || cache.outbox.values.any { it.error == null } || cache.due.any { it.pendingReadSeq > 0 }
+
+    /** Gives work in the background more time. */
+    fun noteProgress() = stall.start(if (cache.outbox.values.any { it.upload?.isActive == true }) UPLOAD_STALL_MS else STALL_MS)
 
     suspend fun start() {
         access.open()
+        noteProgress()
         cache.onFailure = connections::interrupt
         cache.onCommit = { changed ->
             views.publish(changed)
@@ -77,6 +90,8 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
                 ephemeral.tick()
                 signal()
                 delay(1_000)
+                // Work in the background may have stalled.
+                if (!needsConnection) signal()
             }
         }
     }
@@ -117,12 +132,11 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
             if (message.sender == cache.user) outbox.confirm(message.clientId, sendResponse(id, message))
             ephemeral.stopTyping(id, message.sender)
         }
-        if (shouldEmit) events.tryEmit(event)
+        if (shouldEmit) events.add(event)
     }
 
-    /** Updates the views and the waiting callers after the cache was reloaded from the store. */
-    fun onReload() {
-        val before = views.outbox.value + views.pendingChanges.value
+    /** Updates the views and the waiting callers after the cache was reloaded from the store. [before] is the outbox until then. */
+    fun onReload(before: List<Outgoing>) {
         views.publish(null)
         outbox.reconcile(before)
     }
@@ -152,14 +166,20 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
 
     suspend fun sync(timeout: Duration): Unit = withTimeoutOrNull(timeout) {
         if (isInBackground && activeCalls == 0 && connections.session == null) connections.wake()
-        connected {
-            val watch = launch {
-                until { !access.isHeld }
-                throw locked()
+        activeSyncs++
+        try {
+            connected {
+                val watch = launch {
+                    until { !access.isHeld && cache.isOpen }
+                    throw locked()
+                }
+                val earlier = outbox.queuedIds()
+                retrying { catchUp(session(), earlier) }
+                watch.cancel()
             }
-            val earlier = outbox.queuedIds()
-            retrying { catchUp(session(), earlier) }
-            watch.cancel()
+        } finally {
+            activeSyncs--
+            signal()
         }
     } ?: throw RoostException("timeout", "sync did not finish in time")
 
@@ -167,22 +187,30 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
 
     suspend fun sendLogouts() = logouts.send(http.preferred) { !isOwnLogout(it) }
 
-    /** Logs out. This runs on the I/O dispatcher, since it continues after the client's thread has stopped. */
-    suspend fun logout(): Boolean = withContext(Dispatchers.IO) {
+    /** Logs out. Unless another client has the store, the logout is recorded in the next turn of the client's thread. */
+    suspend fun logout(): Boolean {
         val (name, deadline) = "${System.currentTimeMillis()}-${randomId()}.json" to monotonicMs() + LOGOUT_MS
-        val isUnregistered = this@Engine.run {
+        val isUnregistered = this.run {
             access.withStore { isLoggingOut = if (isLoggingOut) throw closed() else true }
+            access.markLoggedOut()
             logouts.save(name, cache.meta, http.nodes)
             // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
             connections.reclaim()
             withTimeoutOrNull(if (cache.meta.logoutKey == null) LOGOUT_MS else LOGOUT_MS / 2) { orNull { call("set_push", JSONObject()) } } != null
         }
+        return withContext(Dispatchers.IO) { finishLogout(name, deadline) } || isUnregistered
+    }
+
+    /** Erases the store, and returns whether a node has removed the device. This continues after the client's thread has stopped. */
+    private suspend fun finishLogout(name: String, deadline: Long): Boolean {
         close(erase = true)
-        if (cache.meta.logoutKey == null) return@withContext isUnregistered
+        // A client whose store could not be opened does not hold it.
+        if (!cache.isOpen) eraseLoggedOut(access.folder)
+        if (cache.meta.logoutKey == null) return false
         // Save again: the logout key may have just arrived, or erasing the store may have freed space on a full disk.
         logouts.save(name, cache.meta, http.nodes)
         val remainingMs = maxOf(1_000, deadline - monotonicMs())
-        withTimeoutOrNull(remainingMs) { retrying { logouts.send(http.preferred, shouldSend = ::isOwnLogout) } } == true || isUnregistered
+        return withTimeoutOrNull(remainingMs) { retrying { logouts.send(http.preferred, shouldSend = ::isOwnLogout) } } == true
     }
 
     /** Closes this client after another client of the same store has logged the device out. */
@@ -210,6 +238,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
         if (!erase) connections.session?.flushAck()
         job.cancelAndJoin()
         outbox.close()
+        events.close()
         http.close()
         if (erase || isLoggingOut) clearViews()
         connections.status.value = Status.Closed
@@ -231,15 +260,15 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
         }
         waitFor { cache.outbox.values.none { it.error == null && it.clientId in earlier } }
         val tail = session.connection.tail()
-        waitFor { session.after >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null }
+        waitFor { session.after >= tail && !cache.isSkipping && cache.meta.replayAfter == null }
         waitFor { !cache.meta.isListStale }
         // Wait until each conversation has been current once. On a busy account, they may never all be current together.
-        val waiting = cache.conversations.keys.toMutableSet()
+        val waiting = (cache.due + views.histories.mapNotNull { it.window.conv }).mapTo(HashSet()) { it.id }
         waitFor { waiting.apply { retainAll { cache.conversations[it]?.let(::isBehind) == true } }.isEmpty() }
     }
 
     private fun isBehind(conv: ConversationRecord) = with(conv) {
-        isStale || pendingReadSeq > 0 || needsBackfill || !displayedUsers.all(cache.profiles::containsKey) || windows.any { it.missingPage != null }
+        isStale || pendingReadSeq > 0 || needsBackfill || !namedUsers.all(cache.profiles::containsKey) || windows.any { it.missingPage != null }
     }
 
     private suspend fun session(): Session {
@@ -256,6 +285,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
             return action()
         } finally {
             activeCalls--
+            noteProgress()
             signal()
         }
     }

@@ -135,8 +135,7 @@ internal class EphemeralState(private val engine: Engine) {
         }
         presence.value = devices
         with(engine.cache) {
-            profiles.keys.retainAll(users + conversations.values.flatMap { it.displayedUsers })
-            haveProfilesChanged = true
+            watchedUsers = users
             write { mergeProfiles(users, found) }
         }
         pushes.forEach(::handlePush)

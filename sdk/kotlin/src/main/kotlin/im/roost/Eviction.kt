@@ -1,23 +1,29 @@
-// Evicts cached messages when they exceed the size limit, down to three quarters of it. Conversations are trimmed to one page and then to one
-// message, least recently opened first. See "Eviction" in docs/clients.md.
+// Evicts cached messages when they exceed the size limit or the store fails. Conversations are trimmed to one page and then to one message, least
+// recently opened first. See "Eviction" in docs/clients.md.
 package im.roost
 
+private const val KEPT_ON_FAILURE = 256L shl 10
+
+private val Cache.candidates get() = conversations.values.filter { !it.isStale && it.bytes > it.unevictableBytes }
+
 internal fun Cache.evict() {
-    var total = conversations.values.sumOf { it.bytes }
-    if (total <= maxBytes) return
-    val candidates = conversations.values.filter {
-        !it.isStale && it.bytes > it.unevictableBytes
-    }.sortedWith(compareBy(ConversationRecord::openedAt, ConversationRecord::sortKey))
-    if (candidates.isEmpty()) return
-    write {
-        for (keep in listOf(PAGE_SIZE, 1)) {
-            for (conv in candidates) {
-                if (total <= maxBytes - maxBytes / 4) break
-                total -= conv.bytes
-                trim(conv, keep)
-                total += conv.bytes
-                if (keep == 1) conv.unevictableBytes = conv.bytes
-            }
+    if (totalBytes <= maxBytes || !evictionPause.hasElapsed) return
+    if (candidates.isEmpty()) evictionPause.start() else write { shrinkTo(maxBytes - maxBytes / 4) }
+}
+
+/** Evicts half of the messages. It runs inside a transaction. */
+internal fun Cache.makeRoom() = shrinkTo(maxOf(totalBytes / 2, KEPT_ON_FAILURE))
+
+private fun Cache.shrinkTo(target: Long) {
+    var total = totalBytes
+    val ordered = candidates.sortedWith(compareBy(ConversationRecord::openedAt, ConversationRecord::sortKey))
+    for (keep in listOf(PAGE_SIZE, 1)) {
+        for (conv in ordered) {
+            if (total <= target) return
+            total -= conv.bytes
+            trim(conv, keep)
+            total += conv.bytes
+            if (keep == 1) conv.unevictableBytes = conv.bytes
         }
     }
 }

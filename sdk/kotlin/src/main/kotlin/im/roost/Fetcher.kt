@@ -34,12 +34,16 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
     /** The users whose profiles were read on this connection. */
     private val fetchedProfiles = HashSet<String>()
 
+    /** The `mark` and `applied` of the responses that the next transaction merges. */
+    private val marks = ArrayList<Pair<String?, Long>>()
+
     /** After skipping a backlog: the queue's tail at the time when the whole conversation list had been fetched. */
     var listedAt: Long? = null
         private set
 
     /** Resyncs fully when the queue cannot be resumed. See "Starting over" in docs/clients.md. */
     suspend fun fullResync(connected: JSONObject): Restore? {
+        cache.log.add("starting over, restored: ${connected.flag("restored")}")
         val list = fetchFullList()
         val listed = list.associate { it.value.id to it.value }
         val isRestored = connected.flag("restored")
@@ -58,7 +62,9 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
         // else.
         val mayBeAnotherUser = hasNewOwner ||
             (!isRestored && connected.getLong("cursor") == 0L && cache.conversations.values.none { it.peer != null && it.id in listed })
-        cache.write {
+        // Clear the stored mark first, since its `applied` may be from before a restore.
+        marks.add(0, null to 0L)
+        merge {
             for (entry in cache.outbox.values) if (mayBeAnotherUser && entry.error == null) cache.save(entry.apply { error = unknownDevice() })
             for (conv in removed) cache.drop(conv.id)
             for (conv in cache.conversations.values) {
@@ -67,6 +73,7 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
                 conv.hasGap = true
                 conv.reads = emptyMap()
                 if (isRestored || mayBeAnotherUser) conv.pendingReadSeq = 0
+                if (isRestored) conv.draft = conv.draft?.let { Draft(it.body) }
             }
             cache.mergeList(list, connected.getLong("server_time_ms"))
             for (entry in cache.outbox.values) if (restore?.affects(entry.fields) == true) cache.save(entry.apply { error = restored() })
@@ -91,12 +98,12 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
         val withDeletions =
             cache.read { pages.values.filterNotNull().filter { cache.missingFrom(it).isNotEmpty() } } ?: throw connectionLost("the store failed")
         retainDelivered(fetchSummaries(withDeletions.map { it.request.conv }))
-        cache.write { for ((id, page) in pages) if (page == null) cache.drop(id) else cache.mergePage(page) }
+        merge { for ((id, page) in pages) if (page == null) cache.drop(id) else cache.mergePage(page) }
     }
 
     /** Fetches the members' read positions for the open conversations. */
-    suspend fun fetchReceipts() {
-        val conversations = cache.conversations.values.filter { it.windows.isNotEmpty() && !it.hasFreshReceipts && it.tail != null && it.hasReceipts }
+    suspend fun fetchReceipts(open: Set<ConversationRecord>) {
+        val conversations = open.filter { !it.hasFreshReceipts && it.tail != null && it.hasReceipts }
         if (conversations.isEmpty()) return
         val pages =
             mapConcurrently(conversations.take(BATCH_SIZE)) { connection.requestForConversation(it.id, "members")?.let(MembersPage::fromJson) }
@@ -107,17 +114,14 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
         }
     }
 
-    /** Fetches a batch of missing profiles, and refreshes those of the conversations [onScreen]. */
-    suspend fun refreshProfiles(onScreen: List<ConversationRecord>) {
-        fetchProfiles(
-            onScreen.flatMap { it.displayedUsers } +
-                cache.conversations.values.flatMap { it.displayedUsers }.filter { it !in cache.profiles }.take(200),
-        )
+    /** Fetches a batch of missing profiles, and refreshes those of the users [onScreen]. */
+    suspend fun refreshProfiles(onScreen: List<String>) {
+        fetchProfiles(onScreen + cache.due.asSequence().flatMap { it.namedUsers }.filter { it !in cache.profiles }.take(200))
         if (cache.haveProfilesChanged) cache.write {}
     }
 
-    suspend fun sendReadPositions() {
-        mapConcurrently(cache.conversations.values.filter { it.pendingReadSeq > 0 && writeBackoff.hasElapsed }) { conv ->
+    suspend fun sendReadPositions(onProgress: () -> Unit) {
+        mapConcurrently(cache.due.filter { it.pendingReadSeq > 0 && writeBackoff.hasElapsed }) { conv ->
             val seq = conv.pendingReadSeq
             try {
                 connection.request("read", json("conversation" to conv.id, "seq" to seq))
@@ -126,6 +130,7 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
                 // A cluster that refuses writes may still answer reads.
                 if (error.isRetryable) return@mapConcurrently writeBackoff.start(maxOf(1_000, error.retryAfterMs))
             }
+            onProgress()
             cache.write { if (cache.markStale(conv.id).pendingReadSeq == seq) conv.pendingReadSeq = 0 }
         }
     }
@@ -133,7 +138,7 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
     /** Refreshes stale conversations, individually or with one page of the list, and purges expired messages. */
     suspend fun refreshConversations() {
         val now = cache.now
-        var due = cache.conversations.values.asSequence().filter { (it.isStale || it.refreshAt <= now) && it.refresh.hasElapsed }
+        var due = cache.due.asSequence().filter { (it.isStale || it.refreshAt <= now) && it.refresh.hasElapsed }
         val needsList = cache.meta.isListStale || (cache.meta.hasSkipped && listedAt == null) || due.count() > BATCH_SIZE
         scan = if (needsList) scan ?: ListScan(cache.meta.listChanges).takeIf { listCooldown.hasElapsed } else null
         scan?.let { progress ->
@@ -147,7 +152,7 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
         val nodeTime = nodeTime()
         val (list, next) = fetchListPage(progress.next)
         fetchProfiles(displayedUsers(list))
-        cache.write { cache.mergeList(list, nodeTime) }
+        merge { cache.mergeList(list, nodeTime) }
         list.mapTo(progress.seen) { it.value.id }
         progress.next = next ?: progress.next
         if (next != null) return
@@ -163,7 +168,7 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
         val nodeTime = nodeTime()
         val summaries = fetchSummaries(conversations)
         fetchProfiles(displayedUsers(summaries))
-        cache.write {
+        merge {
             (conversations.map { it.id } - summaries.map { it.value.id }.toSet()).forEach(cache::drop)
             for (summary in summaries) cache.mergeSummary(summary, nodeTime)
             for (conv in purgeable(nodeTime)) cache.purge(cache.markDirty(conv.id), nodeTime)
@@ -172,14 +177,15 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
 
     private suspend fun fetchPage(request: PageRequest) = with(request) {
         val start = if (isOlder) "before" to seq.takeIf { it < INFINITY } else "after" to seq - 1
-        val page = connection.requestForConversation(conv.id, "history", start, "thread" to thread, "limit" to PAGE_SIZE)
+        val page = connection.requestForConversation(conv.id, "history", start, "thread" to thread, "limit" to PAGE_SIZE, "mark" to true)
+        page?.let(::noteMark)
         // A missing thread does not mean that the conversation is gone, so treat it as an empty page.
         if (page == null && thread == null) null else MessagePage(request, page ?: JSONObject())
     }
 
     private suspend fun fetchListPage(after: String?): Pair<List<Summary>, String?> {
         val fields = json("order" to "activity", "times" to true, "after" to after, "limit" to if (after == null) PAGE_SIZE else 200)
-        val page = connection.request("conversations", fields)
+        val page = connection.request("conversations", fields.put("mark", true)).also(::noteMark)
         return page.objects("conversations").map { Summary(it, page.getLong("applied")) } to page.text("next").takeIf { page.flag("more") }
     }
 
@@ -197,7 +203,20 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
 
     private suspend fun nodeTime() = connection.request("ping").getLong("server_time_ms")
 
-    private fun purgeable(time: Long) = cache.conversations.values.filter { !it.isStale && it.purgeAt <= time }
+    private fun purgeable(time: Long) = cache.due.filter { !it.isStale && it.purgeAt <= time }
+
+    private fun noteMark(response: JSONObject) {
+        marks += response.text("mark") to response.optLong("applied")
+    }
+
+    /** Commits responses together with their marks. */
+    private fun merge(change: () -> Unit) {
+        cache.write {
+            for ((mark, applied) in marks) cache.meta.cover(mark, applied)
+            change()
+        }
+        marks.clear()
+    }
 
     /**
      * Fetches the whole list, and then each stored conversation that it lacked: one that moves to the front between two page requests is on neither
@@ -215,13 +234,8 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
     }
 
     private suspend fun fetchSummaries(conversations: List<ConversationRecord>) = mapConcurrently(conversations) {
-        connection.requestForConversation(
-            it.id,
-            "conversation",
-            "times" to true,
-        )
-    }
-        .values.filterNotNull().map { Summary(it.getJSONObject("conversation"), it.getLong("applied")) }
+        connection.requestForConversation(it.id, "conversation", "times" to true, "mark" to true)?.also(::noteMark)
+    }.values.filterNotNull().map { Summary(it.getJSONObject("conversation"), it.getLong("applied")) }
 
     private suspend fun <T> mapConcurrently(conversations: List<ConversationRecord>, fetch: suspend (ConversationRecord) -> T): Map<String, T> =
         coroutineScope {

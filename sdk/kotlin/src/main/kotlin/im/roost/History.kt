@@ -33,8 +33,9 @@ public class History internal constructor(
     internal fun update(changed: Set<String>?) {
         val cache = engine.cache
         if (this !in engine.views.histories) return
+        val found = if (to == null || changed == null) cache.find(to, conversation) else changed.map(cache.conversations::get).find { it?.peer == to }
         // Fall back to the current conversation: when the peer is deleted, the conversation continues under a placeholder user ID.
-        val conv = cache.find(to, conversation) ?: cache.conversations[window.conv?.id]
+        val conv = found ?: cache.conversations[window.conv?.id]
         val isChanged = changed == null || conv !== window.conv || conv?.id in changed
         if (conv !== window.conv) window.attach(conv?.let { cache.markDirty(it.id).apply { openedAt = cache.now } })
         val messages = if (isChanged) cache.read { messages(conv, checkExpiry = changed == null) }.orEmpty() else state.value.messages

@@ -37,16 +37,21 @@ internal fun Cache.replay(items: List<JSONObject>): List<Event> {
     }
 }
 
-/** Jumps to the queue's tail instead of applying a long backlog, and marks all cached conversations as outdated. */
+/** Jumps to the queue's tail instead of applying a long backlog, and marks the conversations that it changed as outdated, or else all. */
 internal fun Cache.skipAhead(connected: JSONObject) {
     meta.replayAfter = meta.replayAfter ?: meta.after ?: connected.getLong("cursor").takeIf { it > 0 }
     meta.advance(connected.getLong("tail"), connected)
-    meta.hasSkipped = true
-    meta.isListStale = true
-    for (id in conversations.keys) markStale(id).apply { hasGap = true }.invalidate()
+    val changes = connected.optJSONObject("changes")
+    log.add("skipping ahead, ${if (changes == null) "without" else "with"} changes")
+    if (changes == null) {
+        meta.hasSkipped = true
+        meta.isListStale = true
+    }
+    for (id in changes?.texts("messages") ?: conversations.keys) markStale(id).apply { hasGap = true }.invalidate()
+    for (id in changes?.texts("details").orEmpty()) markStale(id).invalidate()
 }
 
-private fun eventOf(item: JSONObject): Event? {
+internal fun eventOf(item: JSONObject): Event? {
     fun id() = item.getString("conversation")
     return when (item.text("kind")) {
         "message" -> Event.Received(id(), Message.fromJson(item.getJSONObject("message")))
@@ -83,7 +88,7 @@ private fun Cache.applyMessage(conv: ConversationRecord, json: JSONObject, messa
     val isOwn = message.sender == user
     put(conv, json, message)
     conv.validFrom = minOf(conv.validFrom, message.seq)
-    if (isOwn) dequeue(message.clientId)?.to?.let { conv.peer = it }
+    if (isOwn) dequeue(message.clientId, (conv to message).takeIf { message.seq > conv.clearedTo })?.to?.let { conv.peer = it }
     if (!isOwn && message.thread == null && !message.system) conv.advanceReadPosition(message.sender, message.seq)
     val root = message.thread?.let { message(conv, it) }
     if (root != null && message.seq > root.optLong("last_reply")) put(conv, root.put("last_reply", message.seq).increment("reply_count"))

@@ -20,6 +20,8 @@ internal fun JSONObject.fields(): Map<String, Any> = keys().asSequence().associa
 
 internal fun JSONObject.strings(): Map<String, String> = fields().mapValues { it.value as String }
 
+internal fun JSONObject.longs(key: String): Map<String, Long> = optJSONObject(key)?.fields().orEmpty().mapValues { (it.value as Number).toLong() }
+
 internal fun JSONArray.elements(): List<Any> = List(length()) { get(it) }
 
 internal fun json(vararg fields: Pair<String, Any?>): JSONObject = json(fields.toMap())

@@ -141,6 +141,8 @@ public data class Outgoing internal constructor(
     val seq: Long?,
     /** The outbox's own copies, which exist as long as this entry. */
     val localFiles: List<LocalFile>,
+    /** False while it is only in memory; see [Roost.isDurable]. */
+    val isDurable: Boolean,
 ) {
     /** Whether this edit failed because the message had changed. [Roost.retry] then overwrites the version that the device has now. */
     val isConflict: Boolean get() = isConflict(operation, error)
@@ -165,6 +167,28 @@ public data class Timeline internal constructor(
     /** The other members' read positions, in conversations of up to 20 members. */
     val reads: Map<String, Long>,
 )
+
+/** What the user is writing, and the `seq` of the message that it replies to or edits. After a restore of the cluster, it refers to no message. */
+public data class Draft @JvmOverloads constructor(val body: String, val replyTo: Long? = null, val edit: Long? = null) {
+    internal constructor(json: JSONObject) : this(json.getString("body"), json.long("reply_to"), json.long("edit"))
+
+    internal fun toJson() = json("body" to body, "reply_to" to replyTo, "edit" to edit)
+}
+
+/** A row of the conversation list. It stays the same object until it changes. */
+@ConsistentCopyVisibility
+public data class ListRow internal constructor(
+    val conversation: Conversation,
+    val draft: Draft?,
+    /** Its waiting and failed messages, oldest first. */
+    val pending: List<Outgoing>,
+    /** The profiles of its stored messages' senders. */
+    val senders: Map<String, Profile>,
+)
+
+/** The first [rows] of the conversation list. */
+@ConsistentCopyVisibility
+public data class ListWindow internal constructor(val rows: List<ListRow>, val hasMore: Boolean)
 
 /** A corrupt store was moved to [file]. [message] says what may be lost. */
 @ConsistentCopyVisibility

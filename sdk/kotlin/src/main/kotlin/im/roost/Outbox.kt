@@ -27,7 +27,16 @@ internal class Outbox(private val engine: Engine) {
     val conditions = EditConditions(cache)
     val progress = MutableStateFlow<Map<String, Double>>(emptyMap())
 
-    suspend fun send(fields: JSONObject, files: List<LocalFile>) = accept(json("fields" to fields), files, ::delivery)
+    suspend fun send(fields: JSONObject, files: List<LocalFile>): Delivery {
+        val (entry, result, delivery) = accept(json("fields" to fields), files) { Triple(it, result(it), delivery(it)) }
+        if (cache.isCommitted(entry)) return delivery
+        // While the store fails, only a node's response or a later commit accepts the message.
+        fun isStored() = cache.isCommitted(entry) && entry.clientId in cache.outbox
+        result.invokeOnCompletion { engine.signal() }
+        engine.until { result.isCompleted || isStored() }
+        if (!isStored()) result.await()
+        return delivery
+    }
 
     /** Queues an edit, recall, reaction or leave, to be transmitted after the [earlier] calls. Returns the node's response. */
     suspend fun change(operation: String, fields: JSONObject, earlier: List<Job>): JSONObject {
@@ -144,7 +153,7 @@ internal class Outbox(private val engine: Engine) {
             discard(failed.clientId)
         }
         val stagedBytes = sizeOf(entries.flatMap { it.localFiles })
-        val stagedFiles = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { cache.stagedFiles.add(files, stagedBytes) }
+        val stagedFiles = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { copy(files, stagedBytes) }
         // If the message will be transmitted at once, record its first attempt now to save a second commit.
         val isNext = files.isEmpty() && !record.has("operation") && engine.connections.session != null && entries.all { it.sent != null }
         val details = mapOf("local_files" to stagedFiles, "at_ms" to cache.now, "tried_ms" to cache.now.takeIf { isNext })
@@ -154,9 +163,18 @@ internal class Outbox(private val engine: Engine) {
                 cache.enqueue(json(record.fields() + details))
             }
         } catch (error: RoostException) {
-            cache.stagedFiles.remove(stagedFiles)
+            cache.files.staged.remove(stagedFiles)
             throw error
         }
+    }
+
+    /** Copies files into the outbox, if necessary in place of the cached media. */
+    private fun copy(files: List<LocalFile>, stagedBytes: Long) = try {
+        cache.files.staged.add(files, stagedBytes)
+    } catch (error: RoostException) {
+        if (error.code != "storage" || !files.all { it.file.canRead() }) throw error
+        cache.files.media.sweep()
+        cache.files.staged.add(files, stagedBytes)
     }
 
     private fun result(entry: OutboxEntry) = results.getOrPut(entry.clientId) { CompletableDeferred() }

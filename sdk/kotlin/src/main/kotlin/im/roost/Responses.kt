@@ -95,10 +95,10 @@ private fun Cache.recountUnread(conv: ConversationRecord, reported: Summary, nod
     conv.refreshAt = deadlines.filter { it > nodeTime }.minOrNull() ?: INFINITY
 }
 
-/** Protects the messages that the server deletes on delivery, by raising `retainedUpTo`. This is saved with the conversation's next change. */
+/** Protects the messages that the server deletes on delivery, by raising `retainedUpTo`. The next commit saves this. */
 internal fun Cache.retainDelivered(summaries: List<Summary>) {
     for (summary in summaries) {
-        val conv = conversations[summary.value.id] ?: continue
+        val conv = if (summary.value.id in conversations) markDirty(summary.value.id) else continue
         if (summary.value.retention == Retention.UntilDelivered) conv.retainAll() else retainUpTo(conv, summary.json.long("delivered_to") ?: 0)
     }
 }

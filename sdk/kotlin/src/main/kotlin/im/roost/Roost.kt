@@ -14,6 +14,9 @@ import kotlin.io.encoding.Base64
 import kotlin.time.Duration
 import kotlin.time.Duration.Companion.seconds
 
+private const val CACHE_BYTES = 8L shl 20
+private const val MEDIA_BYTES = 64L shl 20
+
 /**
  * A chat client for one device of one user. It may be called from any thread, and never blocks the caller.
  *
@@ -23,6 +26,9 @@ public class Roost private constructor(internal val engine: Engine) {
     public val user: String = engine.cache.user
     public val device: String get() = engine.cache.meta.device
     public val status: StateFlow<Status> = engine.connections.status.asStateFlow()
+
+    /** False while the store fails, as on a full disk. The client then works in memory, and loses that when it ends. */
+    public val isDurable: StateFlow<Boolean> = engine.cache.durability.state.asStateFlow()
 
     /** Whether the conversation list may be behind the server. Always true while offline. */
     public val isCatchingUp: StateFlow<Boolean> = engine.connections.isCatchingUp.asStateFlow()
@@ -40,7 +46,7 @@ public class Roost private constructor(internal val engine: Engine) {
     public val uploadProgress: StateFlow<Map<String, Double>> = engine.outbox.progress.asStateFlow()
 
     /** The events that arrive while this is collected, in order. With a collector, the client downloads its whole backlog instead of skipping it. */
-    public val events: SharedFlow<Event> = engine.events.asSharedFlow()
+    public val events: SharedFlow<Event> = engine.events.flow.asSharedFlow()
 
     /** Who is typing, by conversation. */
     public val typing: StateFlow<Map<String, Set<String>>> = engine.ephemeral.typing.asStateFlow()
@@ -48,11 +54,40 @@ public class Roost private constructor(internal val engine: Engine) {
     /** The connected devices of each user in [watch], as last known. */
     public val presence: StateFlow<Map<String, Set<String>>> = engine.ephemeral.presence.asStateFlow()
 
-    /** The profiles of the list's peers and last senders, even offline, and of the users in [watch]. */
+    /** The profiles of the list's peers and of stored messages' senders, even offline, and of the users in [watch]. */
     public val profiles: StateFlow<Map<String, Profile>> = engine.views.profiles.asStateFlow()
 
     /** Set when a corrupt store was replaced, in [open] or later. */
     public val storeLoss: StateFlow<StoreLoss?> = engine.cache.loss.asStateFlow()
+
+    /** Opens the first [length] rows of [conversations], each with its draft and unsent messages. */
+    public suspend fun list(length: Int = PAGE_SIZE): ConversationList {
+        require(length > 0) { "length must be positive" }
+        val list = ConversationList(engine, length.toLong())
+        try {
+            engine.run {
+                views.lists += list
+                list.update()
+            }
+        } catch (error: Exception) {
+            list.close()
+            throw error
+        }
+        return list
+    }
+
+    /** The stored draft of a conversation. */
+    public suspend fun draft(conversation: String): Draft? = engine.run { cache.conversations[conversation]?.draft }
+
+    /** Stores a conversation's draft on this device, or removes it. */
+    public suspend fun setDraft(conversation: String, draft: Draft?): Unit = withStore {
+        require(isId(conversation)) { "conversation must have 1 to 64 bytes" }
+        val fields = draft?.let { wellFormed(it.toJson()) }?.also { checkMessage(it, limits, localFiles = 0) }
+        if (draft != cache.conversations[conversation]?.draft) cache.write { cache.markDirty(conversation).draft = fields?.let { Draft(it) } }
+    }
+
+    /** The recent events as text, for a bug report. It has no content, names or tokens. */
+    public fun debugLog(): String = engine.cache.log.text()
 
     /**
      * Opens a [conversation], or the direct one with the user [to], from the store.
@@ -85,7 +120,8 @@ public class Roost private constructor(internal val engine: Engine) {
     }
 
     /**
-     * Sends a message to a [conversation] or the user [to]. It returns once the message is in the outbox, even offline.
+     * Sends a message to a [conversation] or the user [to]. It returns once the message is in the outbox, even offline. While the store fails,
+     * it returns once a node has the message, or the store works again.
      *
      * @param bytes a binary body, instead of [body].
      * @param files what [upload] returned.
@@ -149,9 +185,9 @@ public class Roost private constructor(internal val engine: Engine) {
     /** Tells the other members that the user is typing. Call it at each keystroke. */
     public fun sendTyping(conversation: String): Unit = engine.post { ephemeral.sendTyping(conversation) }
 
-    /** Keeps [presence] and [profiles] current for up to 1,000 users, instead of the previous ones. */
+    /** Keeps [presence] and [profiles] current for up to 5,000 users, instead of the previous ones. */
     public fun watch(users: Set<String>) {
-        require(users.size <= 1_000 && users.all(::isId)) { "watch takes up to 1,000 IDs of 1 to 64 bytes" }
+        require(users.size <= 5_000 && users.all(::isId)) { "watch takes up to 5,000 IDs of 1 to 64 bytes" }
         engine.ephemeral.watched.value = users.toSet()
     }
 
@@ -165,10 +201,13 @@ public class Roost private constructor(internal val engine: Engine) {
     public suspend fun sync(timeout: Duration = 25.seconds): Unit = engine.run { sync(timeout) }
 
     /**
-     * Enters background mode, in which new messages cause push notifications. Once nothing is left to send, the client disconnects and releases the
-     * store.
+     * Enters background mode, in which new messages cause push notifications. Once nothing is left to send, or after 25 s without progress, the client
+     * disconnects and releases the store.
      */
-    public fun background(): Unit = engine.post { isInBackground = true }
+    public fun background(): Unit = engine.post {
+        isInBackground = true
+        noteProgress()
+    }
 
     /** Connects at once, and stays connected. */
     public fun foreground(): Unit = engine.post {
@@ -177,7 +216,10 @@ public class Roost private constructor(internal val engine: Engine) {
     }
 
     /** Call it when the network changes: dead connections and transfers are replaced at once. It also works in the background. */
-    public fun reconnect(): Unit = engine.post { connections.wake() }
+    public fun reconnect(): Unit = engine.post {
+        noteProgress()
+        connections.wake()
+    }
 
     /** Closes the client. The next client that opens this store sends what is left in the outbox. */
     public suspend fun close(): Unit = withContext(NonCancellable) { engine.close(erase = false) }
@@ -196,8 +238,26 @@ public class Roost private constructor(internal val engine: Engine) {
          * Sends the pending offline logouts of the stores in [folder], and returns whether none is left. Every open client does this automatically,
          * so call it only while nobody is signed in.
          */
-        public suspend fun finishLogouts(folder: File, httpClient: OkHttpClient? = null): Boolean =
-            withContext(Dispatchers.IO) { orNull { PendingLogouts(folder, httpClient).send(emptyList()) { true } } == true }
+        public suspend fun finishLogouts(folder: File, httpClient: OkHttpClient? = null): Boolean = withContext(Dispatchers.IO) {
+            eraseLoggedOut(folder)
+            orNull { PendingLogouts(folder, httpClient).send(emptyList()) { true } } == true
+        }
+
+        /**
+         * For a notification handler: stores what has arrived, and returns the new messages from other users. It loads no list, uploads nothing and
+         * suppresses no notification. See [open] for the arguments.
+         *
+         * It fails with `signed_out` without a store, with `store_locked` while the application is in the foreground, and with `timeout`. It returns
+         * nothing if the device is far behind.
+         */
+        public suspend fun receive(
+            nodes: List<String>,
+            user: String,
+            store: Store,
+            timeout: Duration = 4.seconds,
+            httpClient: OkHttpClient? = null,
+            token: suspend () -> String,
+        ): List<Event.Received> = Receiver(Http(nodes, httpClient, timeoutS = 30, token), store, user, timeout).run()
 
         /**
          * Opens the store, and starts to connect. It needs no network.
@@ -216,7 +276,7 @@ public class Roost private constructor(internal val engine: Engine) {
             inBackground: Boolean = false,
             httpClient: OkHttpClient? = null,
             token: suspend () -> String,
-        ): Roost = open(nodes, user, store, device, inBackground, httpClient, cacheBytes = 8L shl 20, token)
+        ): Roost = open(nodes, user, store, device, inBackground, httpClient, CACHE_BYTES, token)
 
         /** Opens a client with a custom cache size. [cacheBytes] limits the stored messages that can be fetched again; the default is 8 MiB. */
         public suspend fun open(
@@ -228,11 +288,25 @@ public class Roost private constructor(internal val engine: Engine) {
             httpClient: OkHttpClient? = null,
             cacheBytes: Long,
             token: suspend () -> String,
+        ): Roost = open(nodes, user, store, device, inBackground, httpClient, cacheBytes, MEDIA_BYTES, token)
+
+        /** Opens a client with a custom media cache. [mediaBytes] limits the files of [media]; the default is 64 MiB. */
+        public suspend fun open(
+            nodes: List<String>,
+            user: String,
+            store: Store,
+            device: String? = null,
+            inBackground: Boolean = false,
+            httpClient: OkHttpClient? = null,
+            cacheBytes: Long = CACHE_BYTES,
+            mediaBytes: Long,
+            token: suspend () -> String,
         ): Roost {
-            require(cacheBytes >= 0) { "cacheBytes must not be negative" }
+            require(cacheBytes >= 0 && mediaBytes >= 0) { "cacheBytes and mediaBytes must not be negative" }
             require(listOfNotNull(user, device).all(::isId)) { "user and device must have 1 to 64 bytes" }
             val logouts = PendingLogouts(store.path?.absoluteFile?.parentFile, httpClient)
-            val engine = Engine(Http(nodes, httpClient, timeoutS = 30, token), store, Cache(store, user, device, cacheBytes), logouts, inBackground)
+            val cache = Cache(store, user, device, cacheBytes, mediaBytes)
+            val engine = Engine(Http(nodes, httpClient, timeoutS = 30, token), store, cache, logouts, inBackground)
             try {
                 return engine.run {
                     start()

@@ -27,20 +27,22 @@ internal class Session(
     private val fetchBackoff = Cooldown()
     private val start = after
     private var replayLimit = REPLAY_LIMITS.first
+    private val refreshesList = engine.listProfilesPause.hasElapsed
 
     /** The newest item that may be acknowledged. It does not advance in the background, since an acknowledgement cancels the push notification. */
     private var displayedSeq = 0L
-    private val toBackfill get() = cache.conversations.values.filter { it.needsBackfill }
-    private val canAcknowledge get() = displayedSeq > acknowledged && !cache.meta.hasSkipped && toBackfill.isEmpty()
+    private val toBackfill get() = cache.due.filter { it.needsBackfill }
+    private val canAcknowledge get() = displayedSeq > acknowledged && cache.durability.isDurable && !cache.isSkipping && toBackfill.isEmpty()
     private val isWindowFull get() = after >= maxOf(start, acknowledged) + ITEM_WINDOW
 
-    /** Runs the loop. Returns when unacknowledged items fill the flow-control window in the background, which stops all pushes on this connection. */
+    /** Runs the loop. Returns when items that cannot be acknowledged soon fill the flow-control window, which stops all pushes. */
     suspend fun run() {
         while (true) {
             val version = engine.version
             applyItems()
             acknowledge()
-            if (engine.isInBackground && isWindowFull) return
+            if (isWindowFull && (engine.isInBackground || !cache.durability.isDurable || engine.events.isBehind)) return
+            cache.durability.checkMemory()
             try {
                 if (fetchBackoff.hasElapsed) fetchMissing()
             } catch (error: RoostException) {
@@ -58,7 +60,13 @@ internal class Session(
     }
 
     private fun applyItems() {
-        if (inbox.isNotEmpty()) cache.write { inbox.flatMap(cache::applyPush) }.forEach { engine.dispatchEvent(it, cache.meta.replayAfter == null) }
+        if (inbox.isNotEmpty()) {
+            val events = cache.write {
+                if (engine.events.isBehind) cache.meta.replayAfter = cache.meta.replayAfter ?: after
+                inbox.flatMap(cache::applyPush)
+            }
+            for (event in events) engine.dispatchEvent(event, cache.meta.replayAfter == null)
+        }
         inbox.clear()
         if (!engine.isInBackground) displayedSeq = cache.meta.replayAfter ?: after
         connection.isCaughtUp = after >= tail
@@ -83,20 +91,25 @@ internal class Session(
         val windows = engine.views.histories.map { it.window }
         fetcher.fetchPages(windows.mapNotNull { it.missingPage })
         if (connection.isCaughtUp) {
-            fetcher.sendReadPositions()
+            fetcher.sendReadPositions(engine::noteProgress)
             fetcher.refreshConversations()
             cache.evict()
-            fetcher.fetchReceipts()
-            fetcher.refreshProfiles(
-                engine.views.conversations.value.take(PAGE_SIZE).mapNotNull {
-                    cache.conversations[it.id]
-                } + windows.mapNotNull { it.conv },
-            )
+            val open = windows.mapNotNullTo(HashSet()) { it.conv }
+            fetcher.fetchReceipts(open)
+            refreshProfiles(open)
             if (!cache.meta.isListStale) engine.connections.isCatchingUp.value = false
         }
         if (cache.meta.hasSkipped) return finishSkipping()
+        if (cache.isSkipping) return
         fetcher.fetchPages(toBackfill.map { PageRequest(it, null, it.validFrom, isOlder = true) })
-        cache.meta.replayAfter?.let { replay(it) }
+        if (!engine.events.isBehind) cache.meta.replayAfter?.let { replay(it) }
+    }
+
+    private suspend fun refreshProfiles(open: Set<ConversationRecord>) {
+        if (engine.isInBackground) return fetcher.refreshProfiles(emptyList())
+        val listed = if (refreshesList) engine.views.order.places.take(PAGE_SIZE) else emptyList()
+        fetcher.refreshProfiles(listed.flatMap { it.conv.displayedUsers } + open.flatMap { it.namedUsers })
+        if (refreshesList && engine.listProfilesPause.hasElapsed) engine.listProfilesPause.start(LIST_PROFILES_MS)
     }
 
     /**
@@ -110,7 +123,7 @@ internal class Session(
 
     private suspend fun replay(from: Long) {
         val slowThreshold = Cooldown().apply { start() }
-        val isNeeded = from < after && (engine.events.subscriptionCount.value > 0 || cache.conversations.values.any { it.retainedUpTo > 0 })
+        val isNeeded = from < after && (engine.events.hasListener || cache.conversations.values.any { it.retainedUpTo > 0 })
         val page = if (isNeeded) connection.request("pull", json("after" to from, "limit" to replayLimit)) else JSONObject()
         replayLimit = (if (slowThreshold.hasElapsed) replayLimit / 2 else replayLimit * 2).coerceIn(REPLAY_LIMITS)
         cache.write { cache.replay(page.objects("items")) }.forEach(engine::dispatchEvent)
@@ -119,5 +132,6 @@ internal class Session(
     private companion object {
         val REPLAY_LIMITS = 16..500
         const val ACK_ITEMS = 128
+        const val LIST_PROFILES_MS = 600_000L
     }
 }

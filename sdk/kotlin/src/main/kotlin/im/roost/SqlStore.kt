@@ -9,6 +9,10 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
     private var connection: Database? = null
     private val database get() = connection ?: openDatabase()
     private var isWriting = false
+    private var failedCommits = 0
+
+    /** While it runs, the file may not grow. */
+    private var growthPause: Cooldown? = null
     override val path get() = file
 
     override fun size(space: Long, keys: LongRange) = guarded {
@@ -33,12 +37,23 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
     override fun commit() {
         if (isWriting) write("COMMIT")
         isWriting = false
+        failedCommits = 0
+        if (growthPause?.hasElapsed == true) limitGrowth(false)
     }
 
     override fun rollback() {
         // After some errors SQLite has rolled back by itself.
         if (isWriting) runCatching { write("ROLLBACK") }
         isWriting = false
+    }
+
+    /**
+     * Empties the write-ahead log, and makes the next commits reuse the pages that eviction frees. The log could otherwise accept pages for which the
+     * file has no room, and could then never be emptied. If that does not help, the file may grow again.
+     */
+    override fun conserveSpace() {
+        runCatching { connection?.query("PRAGMA wal_checkpoint(TRUNCATE)", emptyList()) }
+        limitGrowth(failedCommits++ == 0)
     }
 
     override fun setAside() = guarded {
@@ -57,11 +72,29 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
         for (entry in files) if (!entry.delete() && entry.exists()) throw IOException("cannot delete $entry")
     }
 
+    private fun limitGrowth(isOn: Boolean) {
+        // SQLite raises a lower limit to the current size.
+        runCatching { connection?.query("PRAGMA max_page_count = ${if (isOn) 1 else MAX_PAGES}", emptyList()) }
+        growthPause = if (isOn) Cooldown().apply { start(60_000) } else null
+    }
+
     private fun openDatabase(): Database {
         // SQLite would treat a file that was truncated to nothing as a new database.
         if (file.isFile && file.length() == 0L) throw RoostException(CORRUPT, "$file is empty")
+        val isNew = !file.exists()
+        try {
+            // On a full disk, the log's index has no room. With an exclusive lock, SQLite keeps it in memory.
+            return runCatching { openDatabase(isExclusive = false) }.getOrElse { openDatabase(isExclusive = true) }
+        } catch (error: Exception) {
+            if (isNew && file.length() == 0L) file.delete()
+            throw error
+        }
+    }
+
+    private fun openDatabase(isExclusive: Boolean): Database {
         val opened = connect(file)
         try {
+            if (isExclusive) opened.query("PRAGMA locking_mode = EXCLUSIVE", emptyList())
             // Checksums cannot reveal records lost with a damaged page. Small files get an integrity check; large ones rely on Cache's record count.
             val integrity = if (file.length() > CHECKED_BYTES) "ok" else opened.query("PRAGMA integrity_check(1)", emptyList()).first().first()
             if (integrity != "ok") throw RoostException(CORRUPT, "$file is damaged: $integrity")
@@ -100,6 +133,7 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
 
     private companion object {
         const val CHECKED_BYTES = 1 shl 16
+        const val MAX_PAGES = (1 shl 30) - 1
         const val RANGE = "FROM records WHERE space = ? AND key BETWEEN ? AND ?"
         const val SCHEMA = "CREATE TABLE IF NOT EXISTS records " +
             "(space INTEGER, key INTEGER, value TEXT, checksum INTEGER, PRIMARY KEY (space, key)) WITHOUT ROWID"

@@ -8,7 +8,7 @@ import java.io.InputStream
 private const val MAX_FILE_BYTES = 100L shl 20
 private const val MAX_TOTAL_BYTES = 256L shl 20
 
-private fun withThumbnails(files: List<JSONObject>) = files.flatMap { file -> generateSequence(file) { it.optJSONObject("thumbnail") } }
+internal fun withThumbnails(files: List<JSONObject>) = files.flatMap { file -> generateSequence(file) { it.optJSONObject("thumbnail") } }
 
 internal fun sizeOf(files: List<JSONObject>) = withThumbnails(files).sumOf { it.getLong("size") }
 
@@ -16,12 +16,12 @@ internal fun File.writeSynced(source: InputStream) = outputStream().use { sink -
 
 /**
  * Private copies of the files attached to unsent messages, so that uploads do not depend on the originals. Each copy is named after its upload's
- * `client_id`.
+ * `client_id`, and keeps its extension.
  */
 internal class StagedFiles(store: File?) {
-    private val folder by lazy { store?.let { File("$it.files") } ?: File(System.getProperty("java.io.tmpdir"), "roost-${randomId()}") }
+    val folder = SideFolder(store, STAGED_SUFFIX)
 
-    fun fileOf(record: JSONObject) = File(folder, record.getString("client_id"))
+    fun fileOf(record: JSONObject) = folder.file(record.getString("client_id") + record.text("extension").orEmpty())
 
     fun describe(record: JSONObject): LocalFile = with(record) {
         val (width, height) = long("width")?.toInt() to long("height")?.toInt()
@@ -33,8 +33,7 @@ internal class StagedFiles(store: File?) {
     fun add(files: List<LocalFile>, used: Long): List<JSONObject> = onDisk {
         val records = files.map(::record)
         if (used + sizeOf(records) > MAX_TOTAL_BYTES) throw RoostException("outbox_full", "the files in the outbox would exceed 256 MiB")
-        // Restrict the folder to its owner.
-        if (folder.mkdirs() && folder.setExecutable(false, false)) folder.setExecutable(true)
+        folder.create()
         try {
             for ((source, record) in files.flatMap { generateSequence(it, LocalFile::thumbnail) }.zip(withThumbnails(records))) {
                 val size = source.file.inputStream().use(fileOf(record)::writeSynced)
@@ -51,17 +50,13 @@ internal class StagedFiles(store: File?) {
     fun remove(records: List<JSONObject>) = withThumbnails(records).forEach { fileOf(it).delete() }
 
     /** Deletes every copy that is not in [records]. */
-    fun sweep(records: List<JSONObject>) =
-        (folder.listFiles().orEmpty().toSet() - withThumbnails(records).map(::fileOf).toSet()).forEach(File::delete)
-
-    fun erase() {
-        if (!folder.deleteRecursively()) throw RoostException("storage", "cannot delete $folder")
-    }
+    fun sweep(records: List<JSONObject>) = (folder.files - withThumbnails(records).map(::fileOf).toSet()).forEach(File::delete)
 
     private fun record(local: LocalFile): JSONObject = with(local) {
         if (!file.isFile) throw IOException("$file is no file")
         val fields = mapOf(
             "client_id" to randomId(),
+            "extension" to (extensionOf(file.name) ?: extensionOf(name)),
             "size" to file.length(),
             "name" to name,
             "content_type" to contentType,

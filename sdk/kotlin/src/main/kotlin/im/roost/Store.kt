@@ -1,7 +1,11 @@
 package im.roost
 
 import java.io.File
+import java.util.NavigableMap
 import java.util.TreeMap
+
+internal fun NavigableMap<Long, String>.take(limit: Int, ascending: Boolean) =
+    (if (ascending) this else descendingMap()).asSequence().take(limit).map { it.toPair() }.toList()
 
 /** A client's local storage: JSON records, ordered by an integer key within a numbered key space. Give each client a new instance. */
 public sealed class Store {
@@ -20,6 +24,9 @@ public sealed class Store {
 
     internal open fun rollback() {}
 
+    /** Called after a failed commit, so that the next one needs less free space. */
+    internal open fun conserveSpace() {}
+
     /** Moves corrupt content aside, continues with an empty store, and returns the old content's location. */
     internal open fun setAside(): File? = null
 
@@ -30,8 +37,7 @@ public sealed class Store {
 public class MemoryStore : Store() {
     private val spaces = HashMap<Long, TreeMap<Long, String>>()
 
-    override fun read(space: Long, keys: LongRange, limit: Int, ascending: Boolean) =
-        range(space, keys)?.let { if (ascending) it else it.descendingMap() }.orEmpty().asSequence().take(limit).map { it.toPair() }.toList()
+    override fun read(space: Long, keys: LongRange, limit: Int, ascending: Boolean) = range(space, keys)?.take(limit, ascending).orEmpty()
 
     override fun size(space: Long, keys: LongRange) = range(space, keys).orEmpty().values.sumOf { it.toByteArray().size.toLong() }
 

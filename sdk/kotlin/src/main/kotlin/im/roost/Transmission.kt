@@ -1,10 +1,13 @@
 package im.roost
 
 import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.async
+import kotlinx.coroutines.cancel
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.ensureActive
 import kotlinx.coroutines.flow.update
 import kotlinx.coroutines.joinAll
+import kotlinx.coroutines.launch
 import kotlinx.coroutines.withContext
 import org.json.JSONObject
 
@@ -27,6 +30,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
             if (isQueued) cache.write { cache.save(entry.also { it.error = error }) }
             return
         }
+        engine.noteProgress()
         if (entry.isSend) {
             val sent = Sent.fromJson(ok)
             if (sent.conversation !in cache.conversations) cache.write { cache.markDirty(sent.conversation).peer = entry.to }
@@ -45,14 +49,16 @@ internal class Transmission(private val engine: Engine, private val session: Ses
     }
 
     private suspend fun request(): JSONObject? {
-        val uploaded = if (isQueued && entry.needsUpload) upload() else null
+        // A failing store may have lost the time of an earlier attempt.
+        if (entry.firstAttemptMs == null && isTooOld(entry.atMs)) findInHistory(entry.atMs)?.let { return it }
+        val uploaded = if (isQueued && entry.needsUpload) awaitUpload() else null
         if (!isQueued) return null
         if (uploaded != null || entry.firstAttemptMs == null) {
             entry.uploaded = uploaded ?: entry.uploaded
             entry.firstAttemptMs = cache.now
             cache.write { cache.save(entry) }
         }
-        entry.firstAttemptMs?.let { if (entry.isSend && cache.now - it >= engine.limits.dedupWindowMs * 0.95) return findInHistory(it) }
+        entry.firstAttemptMs?.let { if (isTooOld(it)) return findInHistory(it) ?: throw unconfirmed() }
         try {
             return connection.request(entry.operation, entry.request)
         } catch (error: RoostException) {
@@ -65,13 +71,33 @@ internal class Transmission(private val engine: Engine, private val session: Ses
         }
     }
 
+    private fun isTooOld(attemptMs: Long) = entry.isSend && cache.now - attemptMs >= engine.limits.dedupWindowMs * 0.95
+
+    /** Starts the entry's uploads, which outlast this connection, or joins those that an earlier connection started. */
+    private suspend fun awaitUpload(): List<String> {
+        hasUploaded = true
+        engine.until { engine.needsConnection }
+        val upload = entry.upload?.takeUnless { it.isCancelled } ?: engine.scope.async {
+            val watch = launch {
+                engine.until { !engine.needsConnection || !isQueued }
+                this@async.cancel()
+            }
+            upload().also { watch.cancel() }
+        }
+        entry.upload = upload
+        engine.noteProgress()
+        return upload.await().also { entry.upload = null }
+    }
+
     private suspend fun upload(): List<String> {
         val (progress, total) = engine.outbox.progress to maxOf(1.0, sizeOf(entry.localFiles).toDouble())
         var done = 0L
 
         suspend fun uploadRecord(record: JSONObject): String {
-            val metadata = record.fields() - "size" + listOfNotNull(record.optJSONObject("thumbnail")?.let { "thumbnail" to uploadRecord(it) })
-            val (id, size) = uploadFile(engine.http, cache.stagedFiles.fileOf(record), metadata) { sent, _ ->
+            val thumbnail = record.optJSONObject("thumbnail")?.let { "thumbnail" to uploadRecord(it) }
+            val metadata = record.fields() - setOf("size", "extension") + listOfNotNull(thumbnail)
+            val (id, size) = uploadFile(engine.http, cache.files.staged.fileOf(record), metadata) { sent, _ ->
+                engine.post { noteProgress() }
                 progress.update { it + (entry.clientId to (done + sent) / total) }
             }
             if (size != record.getLong("size")) throw RoostException("storage", "the copy of a local file is damaged")
@@ -79,7 +105,6 @@ internal class Transmission(private val engine: Engine, private val session: Ses
             return id
         }
         try {
-            hasUploaded = true
             return withContext(Dispatchers.IO) { entry.localFiles.map { uploadRecord(it) } }
         } finally {
             progress.update { it - entry.clientId }
@@ -87,17 +112,19 @@ internal class Transmission(private val engine: Engine, private val session: Ses
     }
 
     /** Looks for the message in the history instead of resending it, since the server's deduplication window may have passed. */
-    private suspend fun findInHistory(firstAttemptMs: Long): JSONObject {
-        engine.until { connection.isCaughtUp && !cache.meta.hasSkipped }
+    private suspend fun findInHistory(sinceMs: Long): JSONObject? {
+        engine.until { connection.isCaughtUp && !cache.isSkipping }
         val id = entry.conversation ?: cache.find(entry.to, null)?.id
         var before: Long? = null
         while (id != null) {
             val page = HistoryPage.fromJson(connection.requestForConversation(id, "history", "before" to before) ?: break)
             page.messages.find { it.clientId == entry.clientId && it.sender == cache.user }?.let { return sendResponse(id, it, duplicate = true) }
-            before = page.messages.firstOrNull()?.takeIf { page.more && it.atMs >= firstAttemptMs - CLOCK_SKEW_MS }?.seq ?: break
+            before = page.messages.firstOrNull()?.takeIf { page.more && it.atMs >= sinceMs - CLOCK_SKEW_MS }?.seq ?: break
         }
-        throw RoostException("unconfirmed", "the message may have been stored, and it is too late to repeat it safely")
+        return null
     }
+
+    private fun unconfirmed() = RoostException("unconfirmed", "the message may have been stored, and it is too late to repeat it safely")
 
     private companion object {
         const val CLOCK_SKEW_MS = 3_600_000

@@ -9,8 +9,13 @@ internal class Views(private val cache: Cache) {
     val pendingChanges = MutableStateFlow<List<Outgoing>>(emptyList())
     val profiles = MutableStateFlow<Map<String, Profile>>(emptyMap())
     val histories = LinkedHashSet<History>()
+    val lists = LinkedHashSet<ConversationList>()
+    val order = ListOrder(cache.conversations, ::displayedSummary)
     private var lastExpiry = 0L
     private var nextExpiry = INFINITY
+
+    /** The unsent messages, by their conversation or recipient. */
+    private var unsent = emptyMap<Pair<String?, String?>, List<Outgoing>>()
 
     /** The pending edits, recalls, reactions and leaves, by conversation. */
     var changes = emptyMap<String, List<OutboxEntry>>()
@@ -26,10 +31,27 @@ internal class Views(private val cache: Cache) {
             profiles.value = buildMap { for ((user, json) in cache.profiles) if (json != null) put(user, Profile.fromJson(json)) }
             cache.haveProfilesChanged = false
         }
-        if (affected?.isEmpty() != true) conversations.value = cache.conversations.values.sortedWith(ORDER).mapNotNull(::displayedSummary)
-        outbox.value = sends.map { it.toOutgoing(cache.stagedFiles) }
-        pendingChanges.value = others.map { it.toOutgoing(cache.stagedFiles) }
+        val isListChanged = affected?.isEmpty() != true
+        if (isListChanged) {
+            order.update(affected)
+            conversations.value = ArrayList(order.summaries)
+        }
+        val previous = outbox.value
+        outbox.value = sends.map(::outgoing)
+        pendingChanges.value = others.map(::outgoing)
+        unsent = outbox.value.groupBy { it.conversation to it.to }
+        if (isListChanged || outbox.value !== previous) lists.forEach(ConversationList::update)
         for (history in histories) history.update(affected)
+    }
+
+    /** A listed conversation's row, which is built only after a change. */
+    fun row(place: Place): ListRow {
+        val conv = place.conv
+        val (byId, byPeer) = unsent[conv.id to null].orEmpty() to unsent[null to conv.peer].orEmpty()
+        val pending = if (byId.isEmpty() || byPeer.isEmpty()) byId + byPeer else outbox.value.filter((byId + byPeer).toSet()::contains)
+        place.row?.let { if (it.pending == pending) return it }
+        val senders = conv.senders.keys.mapNotNull { user -> profiles.value[user]?.let { user to it } }.toMap()
+        return ListRow(place.shown, conv.draft, pending, senders).also { place.row = it }
     }
 
     /** Applies the pending edits and reactions to a message. Returns null if a recall is pending. */
@@ -62,6 +84,8 @@ internal class Views(private val cache: Cache) {
         return isVisible
     }
 
+    private fun outgoing(entry: OutboxEntry) = entry.toOutgoing(cache.files.staged, cache.isCommitted(entry))
+
     private fun displayedSummary(conv: ConversationRecord): Conversation? {
         var summary = conv.summary?.takeUnless { it.hidden } ?: return null
         if (changes[conv.id]?.any { it.operation == "leave" } == true) return null
@@ -88,9 +112,5 @@ internal class Views(private val cache: Cache) {
         if ((reactions[text]?.mine == true) == isOn) return message
         reactions[text] = Reaction(text, (reactions[text]?.count ?: 0) + if (isOn) 1 else -1, isOn)
         return message.copy(reactions = reactions.values.filter { it.count > 0 })
-    }
-
-    private companion object {
-        val ORDER = compareByDescending<ConversationRecord> { it.summary?.pinned }.thenByDescending { it.sortKey }.thenBy { it.id }
     }
 }
