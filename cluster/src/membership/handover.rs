@@ -110,16 +110,33 @@ impl Handover {
         await_leader(&self.group, successor, deadline).await.map(|()| successor)
     }
 
-    /// Transfers leadership if this node has it, and waits about `grace` for the successor, but only while that can win.
+    /// Transfers leadership if this node has it, and waits about `grace` for a successor, but only while one can win.
+    ///
+    /// The transfer is repeated: its request may be lost, and a voter that is stopping too still responds for a moment.
     pub(crate) async fn before_shutdown(&self, grace: Duration) {
-        let deadline = self.group.deadline(grace);
-        let Some(successor) = self.running_successor(deadline).await else { return };
-        self.group.replica.transfer_leader(successor).await;
-        let other = |leader| leader != self.group.node_id;
-        tokio::select! {
-            biased;
-            _ = self.group.replica.wait_leader(other, deadline) => {}
-            () = self.until_it_cannot_win(successor, deadline) => {}
+        let (deadline, replica) = (self.group.deadline(grace), &self.group.replica);
+        let Some(mut successor) = self.running_successor(deadline).await else { return };
+        while Instant::now() < deadline {
+            replica.transfer_leader(successor).await;
+            let other = |leader| leader != self.group.node_id;
+            let retry_at = deadline.min(self.group.deadline(HANDOVER_TIMEOUT));
+            let may_win = tokio::select! {
+                biased;
+                leader = replica.wait_leader(other, retry_at) => match leader {
+                    Some(_) => return,
+                    None => true,
+                },
+                has_majority = self.until_it_cannot_win(successor, deadline) => match has_majority {
+                    true => false,
+                    false => return,
+                },
+            };
+            let is_electing = || matches!(replica.status().role, Role::Follower | Role::Candidate);
+            match self.running_successor(deadline).await {
+                Some(next) => successor = next,
+                None if may_win && is_electing() => {}
+                None => return,
+            }
         }
     }
 
@@ -139,8 +156,8 @@ impl Handover {
         }
     }
 
-    /// Returns once the successor has stopped, or so many voters that the rest are no majority.
-    async fn until_it_cannot_win(&self, successor: NodeId, deadline: Instant) {
+    /// Returns once the successor has stopped, or so many voters that the rest are no majority. Says whether they are one.
+    async fn until_it_cannot_win(&self, successor: NodeId, deadline: Instant) -> bool {
         let voters = self.group.replica.status().voters;
         let until_stopped = |peer: NodeId| async move {
             loop {
@@ -153,11 +170,12 @@ impl Handover {
         let peers = voters.iter().copied().filter(|id| *id != self.group.node_id);
         let mut stopped: FuturesUnordered<_> = peers.map(until_stopped).collect();
         while let Some(peer) = stopped.next().await {
-            let running = stopped.len() + 1;
-            if peer == successor || running * 2 <= voters.len() {
-                return;
+            let has_majority = (stopped.len() + 1) * 2 > voters.len();
+            if peer == successor || !has_majority {
+                return has_majority;
             }
         }
+        false
     }
 
     async fn responds(&self, peer: NodeId, deadline: Instant) -> bool {

@@ -56,3 +56,13 @@ async fn a_broken_connection_to_a_running_voter_does_not_end_the_handover() {
     stop(&nodes[0]).await;
     assert!(matches!(nodes[0].status().leader, Some(2 | 3)));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_successor_that_is_lost_right_after_it_responds_is_replaced_by_another() {
+    let (harness, net) = (TestCluster::new(3), Arc::new(Net::default()));
+    let nodes = three(&harness, &net).await;
+    change(&nodes[0], NodeChange::Lead { node: 1 }).await.unwrap();
+    *net.last_greeting_by.lock() = Some(1);
+    stop(&nodes[0]).await;
+    assert!(matches!(nodes[0].status().leader, Some(2 | 3)));
+}

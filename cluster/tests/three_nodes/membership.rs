@@ -30,6 +30,8 @@ pub(crate) struct Net {
     without_raft: Mutex<Option<NodeId>>,
     /// Pairs of a caller and a peer whose connection breaks during their next greeting.
     pub(crate) breaks_at_greeting: Mutex<BTreeSet<Pair>>,
+    /// A caller whose next greeting is the last request that its peer responds to.
+    pub(crate) last_greeting_by: Mutex<Option<NodeId>>,
     /// Pairs that are cut as soon as anybody connects to this node.
     cut_on_connect: Mutex<Option<(NodeId, Vec<Pair>)>>,
 }
@@ -95,6 +97,10 @@ impl LinkConnection for Connection {
             Some((server, false)) => server.greet(from, &request).await.map(|(answer, _)| answer),
             Some((server, true)) => server.answer(from, &request).await,
         };
+        let is_caller = |caller: &mut NodeId| *caller == from && request.starts_with(&HELLO);
+        if self.net.last_greeting_by.lock().take_if(is_caller).is_some() {
+            self.net.servers.lock().remove(&to);
+        }
         let is_unanswered = || {
             FORWARD.iter().any(|it| request.starts_with(it))
                 && *self.net.unanswered.lock() == Some(from)
