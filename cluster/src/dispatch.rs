@@ -216,10 +216,13 @@ impl PeerHandler for Dispatcher {
                 }
                 Answer::Claimed
             }
-            Call::AskOnline { users } if users.len() > MAX_USERS_PER_CALL => {
+            Call::AskOnline { users } | Call::AskForeground { users }
+                if users.len() > MAX_USERS_PER_CALL =>
+            {
                 Answer::Refused("too many users".to_owned())
             }
             Call::AskOnline { users } => Answer::Online(self.observer.asked_online(from, &users)),
+            Call::AskForeground { users } => Answer::Foreground(self.observer.in_foreground(users)),
             Call::Online { users } => {
                 self.observer.peer_online(from, users);
                 Answer::Ack

@@ -24,6 +24,10 @@ pub trait Observer: Send + Sync + 'static {
     fn asked_online(&self, peer: NodeId, users: &[UserId]) -> Vec<OnlineUser>;
     /// These devices of these users are connected to a peer now, and no others.
     fn peer_online(&self, peer: NodeId, users: Vec<OnlineUser>);
+    /// Those of these users who have, or just had, a foreground connection to this node.
+    fn in_foreground(&self, _users: Vec<UserId>) -> Vec<UserId> {
+        Vec::new()
+    }
     /// The members who may receive this member's typing indicator.
     ///
     /// # Errors

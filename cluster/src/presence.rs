@@ -49,6 +49,22 @@ impl Relay {
         }
     }
 
+    pub(crate) async fn ask_foreground(
+        &self,
+        peer: NodeId,
+        users: Vec<UserId>,
+        deadline: Instant,
+    ) -> Result<Vec<UserId>, Silent> {
+        if self.reachability.is_lost(peer) {
+            // Its clients have moved to other nodes.
+            return Ok(Vec::new());
+        }
+        match self.call_peer(peer, &Call::AskForeground { users }, deadline).await? {
+            Answer::Foreground(users) => Ok(users),
+            _ => Err(Silent),
+        }
+    }
+
     pub(crate) async fn ask_usage(&self, peer: NodeId) -> Result<Vec<u8>, Silent> {
         match self.call_peer(peer, &Call::Usage, self.group.deadline(NOTIFY_TIMEOUT)).await? {
             Answer::Usage(report) => Ok(report.into()),

@@ -6,7 +6,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Run", &["serve", "dev", "status", "open", "token", "revoke"]),
     ("Chat", &["send", "tail", "history", "search", "group", "file", "user", "report"]),
-    ("Integrate", &["webhook", "push", "filter", "policy", "wechat"]),
+    ("Integrate", &["sign-in", "webhook", "push", "filter", "policy", "wechat"]),
     ("Manage data", &["backup", "restore", "import", "export", "disk", "queue", "erasure"]),
     (
         "Manage the cluster",

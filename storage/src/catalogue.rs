@@ -145,6 +145,10 @@ pub mod version {
     pub const DEFERRAL: u32 = ADMIN_ACCESS;
     /// Managed conversations, a permission for every action, slow mode, labels, and direct conversations with a key.
     pub const GOVERNANCE: u32 = ADMIN_ACCESS;
+    /// Nodes tell each other which users have a foreground connection.
+    pub const FOREGROUND: u32 = ADMIN_ACCESS;
+    /// Users can be bound to a provider's accounts, and be invited.
+    pub const SIGN_IN: u32 = ADMIN_ACCESS;
     /// An edit can depend on a message's version or stream it again, and a reply's sources have their own limit.
     pub const MESSAGE_VERSIONS: u32 = ADMIN_ACCESS;
 
@@ -267,6 +271,9 @@ pub(crate) enum Kind {
     MemberLabel = 144,
     LastSend = 145,
     ProtectedFile = 146,
+    Binding = 147,
+    BoundUser = 148,
+    Invitations = 149,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

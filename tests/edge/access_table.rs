@@ -28,8 +28,8 @@ enum Level {
 #[rustfmt::skip]
 const ROUTES: &[(Level, &str, &str)] = &[
     (Level::Anybody, "", "websocket beginSession logout downloadSignedFile webPushKey verifyWeChatUrl receiveWeChatCallback \
-        authority join healthz readyz metrics openapi"),
-    (Level::User, "", "createPhoneLink showDev killNode"),
+        readSignInOptions startSignIn signIn authority join healthz readyz metrics openapi"),
+    (Level::User, "", "createPhoneLink showDev killNode findPeople renewSignIn listOwnDevices inviteOwnDevice signOutOwnDevice"),
     (Level::User, "read", "listFiles* downloadFile* signFileUrls* showFileUsage"),
     (Level::User, "send", "uploadFile createUpload overrideUploadMethod cancelUpload showUpload continueUpload"),
     (Level::User, "users", "removeFile"),
@@ -53,7 +53,8 @@ const ROUTES: &[(Level, &str, &str)] = &[
         dryRunDisk showErasure setErasure requestErasure backup backupTransfer backupPart setBackupHold endBackupHold \
         showBackups setBackups getCluster addNode moveNode removeNode promoteNode demoteNode moveLeader checkNode getCa \
         startCaRotation cancelCaRotation finishCaRotation tokenKeys retireTokenKey revokeName revokeUserTokens revokeFileUrls \
-        revokeLogoutKeys showPreset showUsage getVerdict acceptClock"),
+        revokeLogoutKeys showPreset showUsage getVerdict acceptClock setSignIn readSignIn removeSignIn invitePeople \
+        cancelInvitations releaseUser"),
 ];
 
 /// Whether a user can call the route with this `operationId`.

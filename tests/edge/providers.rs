@@ -10,7 +10,7 @@ use roost_storage::model::UserId;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use crate::support::{TestNode, eventually};
+use crate::support::{TestNode, eventually, free_address};
 
 fn key() -> SigningKey {
     let folder = tempfile::tempdir().unwrap();
@@ -23,7 +23,7 @@ fn jwks(key: &SigningKey) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten() {
+async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten_also_after_a_restart() {
     let [old, new] = [key(), key()];
     let published = Arc::new(Mutex::new(jwks(&old)));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -33,7 +33,7 @@ async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten() {
     let provider = axum::serve(listener, Router::new().route("/jwks", route));
     let provider = tokio::spawn(provider.into_future());
 
-    let node = TestNode::start_with(|edge| edge.token_jwks = vec![url]).await;
+    let node = TestNode::start_with(|edge| edge.token_jwks = vec![url.clone()]).await;
     let status = async |key: &SigningKey| {
         let user = UserId::new("shop").unwrap();
         let grant = Grant { user, device: None, rights: Rights::Backend, ttl_s: 60 };
@@ -53,6 +53,18 @@ async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten() {
     assert_eq!(status(&new).await, 200, "the first token with a new key waits for the fetch");
     assert_eq!(status(&old).await, 401);
     assert_eq!(ann.end().await.0, "unauthorized");
+
+    // The node restarts while the provider is down.
     provider.abort();
+    drop(provider.await);
+    let (data, keys) = node.close().await;
+    let same = |edge: &mut roost::edge::EdgeOptions| edge.token_jwks = vec![url];
+    let node = TestNode::start_on(data, keys, free_address(), [].into(), same).await;
+    let is_accepted = async |key: &SigningKey| {
+        let token = key.mint(&grant).unwrap();
+        node.websocket().await.connect(&token, "phone", json!({})).await["ok"].is_object()
+    };
+    eventually("the saved key is accepted", async || is_accepted(&new).await).await;
+    assert!(!is_accepted(&old).await);
     node.node.shutdown().await;
 }

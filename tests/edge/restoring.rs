@@ -17,7 +17,7 @@ use roost_client::{
     Pushes, Transport, Trust,
 };
 use roost_storage::command::Command;
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::{Instant, timeout};
 
@@ -319,5 +319,38 @@ async fn a_request_with_a_position_from_before_the_restore_does_not_wait() {
         assert_eq!((status, &seqs(items)[..]), (200, expected));
         assert_eq!(bodies(items)[4], "before 5");
     }
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_is_noticed_if_it_undoes_only_what_a_client_read_beyond_its_position() {
+    let fixture = Fixture::new(true).await;
+    let position = json!({ "after": 5, "mark": fixture.mark, "window": 0 });
+    send_text(&fixture.node, "lost", 6..=7).await;
+    let mut bob = fixture.node.client("bob", "phone").await;
+    let list = bob.ask(2, "conversations", json!({ "mark": true })).await["ok"].take();
+    let one = json!({ "conversation": list["conversations"][0]["id"], "mark": true });
+    let mut marks = vec![list["mark"].clone()];
+    for (id, operation) in [(3, "conversation"), (4, "history")] {
+        marks.push(bob.ask(id, operation, one.clone()).await["ok"]["mark"].take());
+    }
+    assert!(bob.ask(5, "conversations", json!({})).await["ok"].get("mark").is_none());
+
+    let connect = async |node: &TestNode, cache_mark: &Value| {
+        let mut request = position.clone();
+        request["cache_mark"] = cache_mark.clone();
+        let ok =
+            node.websocket().await.connect(&node.token("bob"), "phone", request).await["ok"].take();
+        (ok["restored"] == true, ok["cache_valid"] == true)
+    };
+    for mark in &marks {
+        assert_eq!(connect(&fixture.node, mark).await, (false, true));
+    }
+    let node = fixture.restore(true).await;
+    for mark in &marks {
+        assert_eq!(connect(&node, mark).await, (true, false));
+    }
+    assert_eq!(connect(&node, &position["mark"]).await, (false, true));
+    assert_eq!(connect(&node, &Value::Null).await, (false, false));
     node.node.shutdown().await;
 }

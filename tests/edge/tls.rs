@@ -29,9 +29,10 @@ async fn https_websockets_in_tls_and_plain_ones_share_a_port() {
 
     let mut roots = RootCertStore::empty();
     roots.add(node.keys.ca.clone()).unwrap();
+    // Android 5 to 9 have no later version.
     let config =
         ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
+            .with_protocol_versions(&[&rustls::version::TLS12])
             .unwrap()
             .with_root_certificates(roots)
             .with_no_client_auth();

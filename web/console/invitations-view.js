@@ -49,7 +49,7 @@ export function invitationsView({ api }, user = '') {
   async function send(request, existing) {
     const answer = await api.change('POST', INVITATIONS, { ...request, existing, qr: true })
     sheet.prepend(...answer.invitations.map(card))
-    warnings.replaceChildren(...warningNotes(answer.warnings))
+    warnings.replaceChildren(...warningNotes(answer.advice))
     made.hidden = false
   }
 
@@ -154,7 +154,7 @@ function settingsCard(api) {
     try {
       if (!(await api.get('/v1/sign-in')).url)
         return content.replaceChildren(el('p', {}, say('no_settings')), copyable('roost sign-in set --help'))
-      const { settings, redirect_urls, warnings } = await api.get('/v1/sign-in/settings')
+      const { settings, redirect_urls, advice } = await api.get('/v1/sign-in/settings')
       const { url, join, provider } = settings
       /** @type {[string, string][]} */
       const facts = [
@@ -174,7 +174,7 @@ function settingsCard(api) {
           [say('redirects'), list(redirect_urls)],
         )
       const hint = el('p', { class: 'hint' }, say('settings_says'))
-      content.replaceChildren(...warningNotes(warnings), definitionList(facts), hint)
+      content.replaceChildren(...warningNotes(advice), definitionList(facts), hint)
     } catch (error) {
       content.replaceChildren(errorNotice(error, load))
     }

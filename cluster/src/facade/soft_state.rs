@@ -33,6 +33,21 @@ impl Cluster {
         self.inner.relay.ask_online(peer, users, deadline).await
     }
 
+    /// A peer's [`Observer::in_foreground`](crate::Observer::in_foreground), for at most
+    /// [`MAX_USERS_PER_CALL`](crate::MAX_USERS_PER_CALL) users. A peer that is known to be unreachable has none. Only from
+    /// [`FOREGROUND`](roost_storage::version::FOREGROUND) on.
+    ///
+    /// # Errors
+    /// [`Silent`] if no answer comes by the deadline.
+    pub async fn ask_foreground(
+        &self,
+        peer: NodeId,
+        users: Vec<UserId>,
+        deadline: Instant,
+    ) -> Result<Vec<UserId>, Silent> {
+        self.inner.relay.ask_foreground(peer, users, deadline).await
+    }
+
     /// Sends a peer these users' locally connected devices.
     ///
     /// # Errors

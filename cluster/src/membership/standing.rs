@@ -67,6 +67,7 @@ impl Standing {
             | Call::Claim { .. }
             | Call::Claims(_)
             | Call::AskOnline { .. }
+            | Call::AskForeground { .. }
             | Call::Online { .. }
             | Call::Typing { .. }
             | Call::Live { .. }

@@ -131,6 +131,9 @@ pub(crate) enum Call {
         wait_ms: u64,
         commands: Vec<Command>,
     },
+    /// Asks which of these users have, or just had, a foreground connection. Needs
+    /// [`FOREGROUND`](roost_storage::version::FOREGROUND).
+    AskForeground { users: Vec<UserId> },
 }
 
 /// Why a request to the leader failed.
@@ -199,6 +202,8 @@ pub(crate) enum Answer {
     Bucket(BucketAnswer),
     /// To [`Call::Usage`], in the service's encoding.
     Usage(Bytes),
+    /// To [`Call::AskForeground`].
+    Foreground(Vec<UserId>),
 }
 
 /// The `serde` variant index of [`Call::Raft`].

@@ -11,6 +11,7 @@ use crate::wire::limits::{
     MAX_FRAME_BYTES, MAX_ID_BYTES, MAX_IN_FLIGHT, MAX_NAME_BYTES, MAX_PAGE, MAX_TOKEN_BYTES,
     MAX_USERS_PER_REQUEST,
 };
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::{is_zero, text_enum};
@@ -118,6 +119,18 @@ pub struct Connect {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "schema", schema(default = false))]
     pub logout_key: bool,
+    /// Whether nobody is looking at the device. It then has no presence, and delays no notification.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "schema", schema(default = false))]
+    pub background: bool,
+    /// The resume token of the newest response that the client has stored. It needs `mark`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = schema::Mark))]
+    pub cache_mark: Option<CompactString>,
+    /// Whether the response has `changes` if the backlog exceeds `max_backlog`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "schema", schema(default = false))]
+    pub changes: bool,
 }
 
 impl FromFields for Connect {
@@ -129,9 +142,12 @@ impl FromFields for Connect {
             after: f.optional_u64("after")?,
             window: f.optional_u32("window")?,
             applied: f.optional_u64("applied")?,
-            mark: f.mark(),
+            mark: f.mark("mark"),
             max_backlog: f.optional_u64("max_backlog")?,
             logout_key: f.flag("logout_key")?,
+            background: f.flag("background")?,
+            cache_mark: f.mark("cache_mark"),
+            changes: f.flag("changes")?,
         })
     }
 }
@@ -184,6 +200,26 @@ pub struct Connected {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub previous_owner_deleted_at_ms: Option<u64>,
+    /// Present, and true, if no restore has undone anything up to the request's `cache_mark`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cache_valid: bool,
+    /// On request: what the backlog up to `tail` concerns. Absent if that is too much to list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub changes: Option<Box<BacklogChanges>>,
+}
+
+/// The conversations that a backlog concerns. Each is in one list.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct BacklogChanges {
+    /// Those with a new or changed message, or that the user joined or left.
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<schema::Id>))]
+    pub messages: Vec<CompactString>,
+    /// Those in which only details, read positions or other members changed.
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<schema::Id>))]
+    pub details: Vec<CompactString>,
 }
 
 /// A connection's limits, as returned by `connect`.
@@ -245,15 +281,12 @@ impl Default for Limits {
     }
 }
 
-/// Checks liveness.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Ping {}
-
-impl FromFields for Ping {
-    fn from_fields(_: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {})
+request! {
+    /// Checks liveness.
+    #[derive(Copy, Default)]
+    pub struct Ping {
+        /// Changes the `background` of this connection.
+        background: optional_flag,
     }
 }
 

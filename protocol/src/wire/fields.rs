@@ -210,8 +210,8 @@ impl<'de> Fields<'de> {
     }
 
     /// A resume token. An invalid one is not an error: it reads as empty, and is treated as predating a restore.
-    pub(crate) fn mark(&mut self) -> Option<CompactString> {
-        self.take("mark").map(|value| match value {
+    pub(crate) fn mark(&mut self, name: &str) -> Option<CompactString> {
+        self.take(name).map(|value| match value {
             Value::Text(text) if text.len() <= MAX_MARK_BYTES => text.into(),
             _ => CompactString::default(),
         })

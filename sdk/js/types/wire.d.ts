@@ -135,6 +135,8 @@ export interface components {
             banned?: components["schemas"]["Id"][];
             /** The log index that the node had applied. */
             applied: number;
+            /** On request: the resume token that covers this response, for the `cache_mark` of `connect`. */
+            mark?: string;
         };
         /** One conversation in its member's list. */
         ConversationSummary: {
@@ -219,6 +221,8 @@ export interface components {
             next: string | null;
             /** The log index that the node had applied. */
             applied: number;
+            /** On request: the resume token that covers this response, for the `cache_mark` of `connect`. */
+            mark?: string;
         };
         /** The conversation exists. */
         Created: {
@@ -261,6 +265,11 @@ export interface components {
         };
         /** @enum {string} */
         DeviceKind: "app" | "web" | "official_account" | "mini_program";
+        /**
+         * With `anyone`, each user can list all whose profiles that user may read. The default is `back_end`.
+         * @enum {string}
+         */
+        DirectoryPolicy: "back_end" | "anyone";
         /** The operation took effect. */
         Done: {
             /** A node that applied this log index shows the effect. */
@@ -375,6 +384,8 @@ export interface components {
             more: boolean;
             /** The log index that the node had applied. */
             applied: number;
+            /** On request: the resume token that covers this response, for the `cache_mark` of `connect`. */
+            mark?: string;
         };
         /** 1 to 64 bytes of UTF-8 */
         Id: string;
@@ -560,7 +571,7 @@ export interface components {
             /** In a message that streams again: its `edited_at_ms`, which is the `at_ms` of the edit that restarted it. */
             edited_at_ms?: number;
         };
-        /** What users may do. By default nothing is restricted, and backends never are. */
+        /** What users may do. By default only `directory` restricts them, and backends never are. */
         Policies: {
             /**
              * With whom a user may begin a direct conversation.
@@ -672,6 +683,11 @@ export interface components {
              * @default null
              */
             user_devices_per_day?: number | null;
+            /**
+             * Who may find users by name.
+             * @default back_end
+             */
+            directory?: components["schemas"]["DirectoryPolicy"];
         };
         /**
          * `anyone` is the default; `shared` is those who are in a conversation with the user, and contacts; `back_end` is nobody.

@@ -96,6 +96,9 @@ pub struct ImportRestrictions {
     /// Whether the ID is a placeholder for a deleted user in retained messages.
     #[serde(default, skip_serializing_if = "is_default")]
     pub stand_in: bool,
+    /// The identity provider's account that alone signs in as this user: a hash, as 32 hexadecimal digits.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub account: Option<String>,
 }
 
 /// A user's relation to another.

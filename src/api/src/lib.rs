@@ -18,6 +18,7 @@ pub mod events;
 pub mod files;
 pub mod imports;
 pub mod pages;
+pub mod sign_in;
 
 pub mod health;
 pub mod cluster;

@@ -11,7 +11,7 @@ pub use crate::released::Policies;
 pub const POLICIES_PATH: &str = "/v1/policies";
 pub const PRESET_PATH: PathTemplate<1> = PathTemplate::new("/v1/policies/presets/{name}");
 
-/// What users may do. By default nothing is restricted, and backends never are.
+/// What users may do. By default only `directory` restricts them, and backends never are.
 // Also the stored setting, whose bytes give its `ETag`: keep the order of the fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -77,6 +77,21 @@ pub struct PolicySet {
     /// The devices that a user may register per day, at each node.
     #[schema(minimum = 1)]
     pub user_devices_per_day: Option<u64>,
+    /// Who may find users by name.
+    pub directory: Directory,
+}
+
+/// With `anyone`, each user can list all whose profiles that user may read. The default is `back_end`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = DirectoryPolicy)]
+#[non_exhaustive]
+pub enum Directory {
+    /// Only backends list users.
+    #[default]
+    BackEnd,
+    /// Users do too.
+    Anyone,
 }
 
 fn contact_requests() -> ObjectBuilder {

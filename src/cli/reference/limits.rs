@@ -77,7 +77,13 @@ fn fields() -> String {
         ("`users` of `profiles`", count(protocol::MAX_PROFILES), &profiles),
         ("`limit` of a page", count(protocol::MAX_PAGE), "`bad_request`. A page also ends where it fills a frame"),
         ("`after` of `conversations`", bytes(protocol::MAX_PLACE_BYTES), "`bad_request` on its HTTP route. In the order by ID it is an ID, with that limit"),
-        ("`mark`", bytes(protocol::MAX_MARK_BYTES), "A longer one counts as unknown"),
+        ("`mark`, `cache_mark`", bytes(protocol::MAX_MARK_BYTES), "A longer one counts as unknown"),
+        ("People in one request for invitations", count(service::MAX_INVITEES), ""),
+        ("Open invitations of a user", count(service::MAX_INVITATIONS_PER_USER), "One more ends the oldest"),
+        ("`join` of the sign-in settings", count(service::MAX_JOINED_GROUPS), ""),
+        ("Sign-in requests without a token, per minute and address", count(service::SIGN_INS_PER_MINUTE as usize), "At each node; `rate_limited`"),
+        ("A user's links for further devices, per minute", count(service::DEVICE_LINKS_PER_MINUTE as usize), "At each node; `rate_limited`"),
+        ("Conversations in the `changes` of `connect`", count(service::MAX_BACKLOG_CHANGES), "With more, the field is absent"),
         ("`window`", number(protocol::MAX_WINDOW.into()), "A larger one is reduced"),
     ])
 }

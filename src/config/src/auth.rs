@@ -17,6 +17,7 @@ mod checked;
 mod claims;
 mod credential;
 mod error;
+mod id_token;
 mod node;
 mod others;
 mod providers;
@@ -45,9 +46,10 @@ use self::providers::ProviderRules;
 use self::signing::public_key;
 use crate as config;
 
-pub use self::claims::Rights;
+pub use self::claims::{Rights, SignInMethod};
 pub use self::credential::{Credential, Issuer};
 pub use self::error::{AuthError, KeyError};
+pub use self::id_token::{ExpectedIdToken, verify_id_token};
 pub use self::node::Auth;
 pub use self::scopes::{Scope, Scopes};
 pub use self::signing::{Grant, SigningKey};
@@ -317,6 +319,7 @@ impl Verifier {
         let issuers = claims.roost_by.iter().copied().chain(own).collect();
         let signed_by_cluster_ms = (proven.holder == Holder::Cluster)
             .then(|| claims.iat.and_then(Seconds::to_ms).unwrap_or(0));
+        let sign_in = claims.roost_sign_in.filter(|_| proven.holder == Holder::Cluster);
         let mut keys = claims.roost_keys.clone();
         let is_derived = !keys.is_empty();
         if !keys.contains(&proven.key) {
@@ -327,7 +330,15 @@ impl Verifier {
             self.checked.keep(fingerprint, proven);
         }
         let scopes = scopes.map(Box::new);
-        Ok(Credential { identity, keys, is_derived, issuers, scopes, signed_by_cluster_ms })
+        Ok(Credential {
+            identity,
+            keys,
+            is_derived,
+            issuers,
+            scopes,
+            signed_by_cluster_ms,
+            sign_in,
+        })
     }
 
     /// What a token says that an accepted key has signed.

@@ -56,7 +56,7 @@ pub use node::NodeConfig;
 pub use otlp::Otlp;
 pub use paths::{path, path_parser};
 pub(crate) use text::decode;
-pub use text::{parse_toml, read_bytes, read_start, read_text};
+pub use text::{decode as decode_text, parse_toml, read_bytes, read_start, read_text};
 pub use values::{ByteSize, Engine, LogFormat, Peers, PlainHttp, TlsFiles, host_of, is_local};
 
 use values::{listen_address, plain, plainly};

@@ -70,7 +70,7 @@ pub fn read_text(path: &Path) -> io::Result<Zeroizing<String>> {
 }
 
 /// Decodes by the byte-order mark, or else as UTF-8.
-pub(crate) fn decode(bytes: &[u8]) -> Option<Zeroizing<String>> {
+pub fn decode(bytes: &[u8]) -> Option<Zeroizing<String>> {
     let text = match bytes {
         [0xFF, 0xFE, units @ ..] => utf16(units, u16::from_le_bytes)?,
         [0xFE, 0xFF, units @ ..] => utf16(units, u16::from_be_bytes)?,

@@ -11,6 +11,7 @@
 //!   recovering           while `roost recover` replaces the store with backups
 //!   backups.json         where the cluster saves its backups
 //!   verdict.json         why the node last stopped
+//!   jwks-HASH.json       the last keys of an identity provider
 //!   repairs.toml         recent self-repairs
 //!   quarantine/          the corrupt files that they replaced
 //!   successor.toml, .key its number and key since it lost a log

@@ -1,4 +1,4 @@
-//! Lists users, conversations and online users.
+//! Lists users, conversations and online users for backends, and people for users.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,23 +9,27 @@ use roost_api::directory::{
     AllConversationsQuery, AllUsersQuery, ConversationEntries, ConversationEntry, PresenceQuery,
     Presences, UserEntries, UserEntry, UserPresence,
 };
+use roost_api::policies::{Directory, Whom};
+use roost_api::sign_in::{People, PeopleQuery, Person};
 use roost_protocol::limits::{
     MAX_CONVERSATION_KEY_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_PROFILES,
 };
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, build};
 use roost_search::NamePrefix;
 use roost_storage::Fault;
 use roost_storage::limits::MAX_KEY_BYTES;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Listing, MetadataKey, Prefix, View};
 
+use crate::admin::demo_users;
 use crate::conversations::{conversation_kind_out, terms_out};
 use crate::convert::user_id;
 use crate::errors::{bad_request, error, field};
 use crate::limits::{check_count, check_text};
+use crate::policies::rates::Allowance;
 use crate::profiles::stored::decode_profile;
 use crate::reads::page_limit;
-use crate::{Backend, Service, presence};
+use crate::{Authenticated, Backend, Service, policies, presence};
 
 /// Reads the `next` of an earlier page.
 fn parse_cursor(after: Option<&str>) -> Result<Vec<u8>, ErrorBody> {
@@ -108,6 +112,50 @@ impl Service {
             Ok(ConversationEntries { conversations, more: next.is_some(), next, applied })
         });
         found.await
+    }
+
+    /// A page of the people whose profiles a user may read, by name.
+    pub async fn people(
+        &self,
+        by: &Authenticated,
+        query: PeopleQuery,
+    ) -> Result<People, ErrorBody> {
+        let PeopleQuery { name, after, limit, .. } = query;
+        check_text("name", name.as_deref(), MAX_NAME_BYTES)?;
+        let (after, limit) = (parse_cursor(after.as_deref())?, page_limit(limit)?);
+        self.rate_limiters.take_fixed(&by.user, Allowance::Searches)?;
+        self.ready_to_list(false, true).await?;
+        let reader = by.user.clone();
+        let found = self.reads.view(move |view| {
+            let policies = policies::stored_in(view)?;
+            if policies.directory != Directory::Anyone {
+                return Ok(None);
+            }
+            let prefix = NamePrefix::new(name.as_deref().unwrap_or_default().trim());
+            let skip = |name: &str| {
+                let later_words = name.match_indices([' ', '-']).map(|(at, _)| &name[at + 1..]);
+                let is_match = later_words.chain([name]).any(|it| prefix.skip(it).is_none());
+                (!is_match).then(String::new)
+            };
+            let Listing { ids, next } = view.users_by_name(&skip, &after, limit)?;
+            let mut people = Vec::new();
+            for user in ids {
+                if demo_users::name(&user).is_none()
+                    && policies::may_read_profile(view, policies.profile_readers, &reader, &user)?
+                    && let UserEntry { id, profile, suspended: false, .. } = user_entry(view, user)?
+                    && let Some(name) = profile.name
+                {
+                    let picture = profile.picture.map(String::from);
+                    people.push(build!(Person { user: id.into(), name: name.into(), picture }));
+                }
+            }
+            // A cursor names a user, whom the policy may hide.
+            let next = next.filter(|_| policies.profile_readers == Whom::Anyone);
+            Ok(Some(build!(People { people, next: next.map(|it| URL_SAFE_NO_PAD.encode(it)) })))
+        });
+        let refusal =
+            "finding people is off; an administrator can run `roost policy directory=anyone`";
+        found.await?.ok_or_else(|| error(ErrorCode::Forbidden, refusal))
     }
 
     /// Waits until a list may be read; returns the log index that it reflects.

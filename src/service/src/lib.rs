@@ -14,6 +14,7 @@
 //! | [`reads`] | reads the store: fresh enough, and cut to a frame |
 //! | [`hub`] | who is connected, and waking their sessions |
 //! | [`messages`] to [`wechat`] | one module for each feature, named as in the protocol and the store |
+//! | [`sign_in`] | signs people in, through a provider or an invitation |
 //! | [`admin`] | the cluster and its nodes, for administrators |
 //! | [`filter`], [`policies`] | what the application allows |
 //! | [`settings`] | what administrators set for all nodes at once |
@@ -52,6 +53,7 @@ pub mod files;
 mod retention;
 pub mod users;
 mod directory;
+pub mod sign_in;
 mod imports;
 pub mod webhooks;
 mod bots;
@@ -161,6 +163,7 @@ pub struct Service {
     certificates_end_ms: parking_lot::Mutex<Option<u64>>,
     rate_limiters: policies::rates::RateLimiters,
     links: admin::Links,
+    sign_ins: sign_in::State,
     check: admin::Check,
     /// Called, on a thread that may block, when the store has passed a full check.
     pub on_check_passed: OnceLock<Arc<dyn Fn() + Send + Sync>>,
@@ -263,6 +266,7 @@ impl Service {
             certificates_end_ms: None.into(),
             rate_limiters: policies::rates::RateLimiters::default(),
             links: admin::Links::default(),
+            sign_ins: sign_in::State::default(),
             check: admin::Check::default(),
             on_check_passed: OnceLock::new(),
             began: Instant::now(),

@@ -30,6 +30,18 @@ pub const TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs
 pub const TRANSFER_PATIENCE: std::time::Duration = TRANSFER_TIMEOUT;
 /// Maximum names revoked within the lifetime of a user token.
 pub const MAX_REVOKED_NAMES: usize = 90;
+/// Maximum conversations in the `changes` of `connect`.
+pub const MAX_BACKLOG_CHANGES: usize = 500;
+/// Sign-in requests without a token per client address, node and minute, with a burst of a sixth of that.
+pub const SIGN_INS_PER_MINUTE: u32 = 600;
+/// Links for further devices per user, node and minute; also the burst size.
+pub const DEVICE_LINKS_PER_MINUTE: u32 = 10;
+/// Maximum people in one request for invitations.
+pub const MAX_INVITEES: usize = 1_000;
+/// A user's open invitations. One more ends the oldest.
+pub const MAX_INVITATIONS_PER_USER: usize = 8;
+/// Maximum groups that newcomers join.
+pub const MAX_JOINED_GROUPS: usize = 16;
 /// Maximum signed URLs per request.
 pub const MAX_FILE_URLS: usize = 100;
 /// A signed URL's minimum validity, and the period in which requests get the same URL, in milliseconds.

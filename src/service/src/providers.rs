@@ -1,5 +1,7 @@
 //! Fetches identity providers' key sets (JWKS): periodically, and when a token names an unknown key. Such a token waits
-//! for the fetch, and gets a retryable error if that fails.
+//! for the fetch, and gets a retryable error if that fails. A node that starts while a provider is down uses its [`saved`] copy.
+
+mod saved;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -93,13 +95,24 @@ impl Source {
         // A leaky bucket: each fetch advances this by one interval.
         let mut drained_at = Instant::now();
         let mut failures = 0;
+        let data = service.options.data.as_deref().filter(|_| is_url(&self.location));
+        let mut copy = data.map(|data| saved::Copy::of(data, &self.location));
         loop {
             let location = &self.location;
             let mut min = Duration::ZERO;
             let found = read_key_set(http, location, &mut min).await;
-            let accepted = found.and_then(|set| {
-                service.change_keys(|auth| auth.verifier.accept_set(location, &set))
-            });
+            let accept =
+                |set: &str| service.change_keys(|auth| auth.verifier.accept_set(location, set));
+            let accepted = found.as_deref().map_err(String::clone).and_then(accept);
+            match (&mut copy, found) {
+                // Also a set without a usable key, since it withdraws the others.
+                (Some(copy), Ok(set)) if accepted.is_ok() || saved::is_key_set(&set) => {
+                    copy.save(set).await
+                }
+                // Only now, since the provider may have withdrawn a key meanwhile.
+                (Some(copy), _) => drop(copy.take_earlier().await.map(|set| accept(&set))),
+                (None, _) => {}
+            }
             let failure = accepted.err().map(|why| format!("{location} {why}"));
             let problem =
                 |why| Problem::new(Scope::Service, why, "Check the provider and the network");
@@ -218,7 +231,7 @@ fn is_url(source: &str) -> bool {
 }
 
 /// The host of a key set's source, if it is another machine that is reached without TLS.
-fn unencrypted_host(source: &str) -> Option<String> {
+pub(crate) fn unencrypted_host(source: &str) -> Option<String> {
     let url = Url::parse(source).ok().filter(|url| url.scheme() == "http")?;
     let is_loopback = match url.host()? {
         Host::Domain(name) => name == "localhost",

@@ -40,14 +40,21 @@ impl Revocations {
     pub(crate) fn check(&self, credential: &Credential) -> Result<(), ErrorBody> {
         let signed_ms =
             credential.signed_by_cluster_ms().filter(|_| credential.rights == Rights::User);
-        let message = if signed_ms.is_some() && signed_ms <= self.user_tokens_ms {
-            "the token was revoked, with all user tokens"
-        } else if credential.issuers().iter().any(|it| it.issued_at_ms < self.valid_from_ms(it)) {
-            "the token or its issuer was revoked"
-        } else {
-            return Ok(());
-        };
-        Err(error(ErrorCode::Unauthorized, message))
+        signed_ms.map_or(Ok(()), |ms| self.check_user_token(ms))?;
+        match credential.issuers().iter().any(|it| it.issued_at_ms < self.valid_from_ms(it)) {
+            true => Err(error(ErrorCode::Unauthorized, "the token or its issuer was revoked")),
+            false => Ok(()),
+        }
+    }
+
+    /// Checks a user token that the cluster signed at this time, or an invitation.
+    pub(crate) fn check_user_token(&self, signed_ms: u64) -> Result<(), ErrorBody> {
+        match Some(signed_ms) <= self.user_tokens_ms {
+            true => {
+                Err(error(ErrorCode::Unauthorized, "the token was revoked, with all user tokens"))
+            }
+            false => Ok(()),
+        }
     }
 
     fn valid_from_ms(&self, issuer: &Issuer) -> u64 {

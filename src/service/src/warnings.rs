@@ -27,6 +27,11 @@ pub fn all(service: &Service) -> Vec<Warning> {
     if let Some(open) = &service.options.unchecked_issuer {
         all.push(Warning::new("issuer_unchecked", open.clone(), SET_ISSUERS, false));
     }
+    if let Some(message) = crate::sign_in::bypass_warning(service) {
+        let action =
+            "Register a separate client for the sign-in, or remove it from token_audiences";
+        all.push(Warning::new("sign_in_bypassed", message, action, false));
+    }
     let unfit = service.cluster.unfit();
     if unfit == Some(Unfit::DiskHung) {
         let folder = service.options.data.as_ref().map(|data| format!(" of {}", data.display()));

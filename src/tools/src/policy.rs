@@ -24,8 +24,8 @@ Examples:
   roost policy user_rate=600                   writes per minute; =none removes the limit")]
 pub struct Policy {
     /// The policies to change: `direct`, `groups`, `add`, `presence`, `profiles`, `profile_readers`,
-    /// `group_visibility`, `edits`, `blocks`, `push_tokens`, `contact_requests`, `recipients`, `user_rate`,
-    /// `connection_rate`, and the other limits that begin with `user_`. Or `preset public`, which keeps stricter values
+    /// `group_visibility`, `edits`, `blocks`, `push_tokens`, `contact_requests`, `recipients`, `directory`,
+    /// `user_rate`, `connection_rate`, and the other limits that begin with `user_`. Or `preset public`, which keeps stricter values
     #[arg(value_name = "NAME=VALUE")]
     changes: Vec<String>,
     /// Print JSON

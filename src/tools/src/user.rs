@@ -18,15 +18,16 @@ use tokio::time::sleep;
 use super::output::{json_line, name, note, say};
 use super::target::Target;
 use super::webhook::ask;
-use super::{directory, files, usage};
+use super::{directory, files, invite, usage};
 
 /// Poll interval of a deletion's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// List, limit, sign out, suspend or delete users, and export their data
+/// Invite, list, limit, sign out, suspend or delete users, and export their data
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
+  roost user invite ann --name \"Ann Lee\"     a link and a QR code for the chat page
   roost user list --name ann                 those whose name begins so
   roost user presence alice                  online, or when last seen
   roost user top                             those who cost most
@@ -45,6 +46,7 @@ pub struct User {
 
 #[derive(Debug, Subcommand)]
 enum UserCommand {
+    Invite(invite::Invite),
     List(directory::Users),
     Presence(directory::Presence),
     Top(usage::Top),
@@ -134,6 +136,7 @@ struct Export {
 impl User {
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
+            UserCommand::Invite(invite) => invite.run().await,
             UserCommand::List(list) => list.run().await,
             UserCommand::Presence(presence) => presence.run().await,
             UserCommand::Top(top) => top.run().await,

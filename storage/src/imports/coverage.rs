@@ -21,7 +21,7 @@ statuses! {
     ExportStatus::Exported => [
         Preferences, Reaction, Card, Profile, Relation, Bans, Mute, Stay, Member, Deletion, ReusedName,
         ClearedHistory, Access, SignOut, MentionsOnly, File, FilePart, Picture, StreamingMessage,
-        ConversationKey, FileQuota, StoppedMessage, Controls, MemberLabel;
+        ConversationKey, FileQuota, StoppedMessage, Controls, MemberLabel, Binding;
         Messages, Membership, Members, Conversation, User, Revision, Metadata
     ]
     ExportStatus::Derived => [
@@ -31,7 +31,8 @@ statuses! {
         NameMigration, ForwardedBatch, SkippedIds, GarbageQueue, Garbage, FileDetails, UnsentByTime,
         EndedFile, DeliveredByTime, DeliveredInDeleted, MessageWithFiles, BackupHolds, KeptByHold,
         ErasedFiles, FileMigration, OwnUnread, FilePlacement, PlacementByStage, ObjectDeletion, Expiry,
-        ExpiryMigration, UnsettledBatch, DeliveredTo, AdminAccess, Revocations, UnusedReactions, LastSend; Ending, Departure
+        ExpiryMigration, UnsettledBatch, DeliveredTo, AdminAccess, Revocations, UnusedReactions, LastSend,
+        BoundUser; Ending, Departure
     ]
     ExportStatus::Omitted("the cluster's settings, with its policies, filter and queue limits") => [
         Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation, UserLimits;
@@ -41,6 +42,9 @@ statuses! {
     ]
     ExportStatus::Omitted("webhooks and bots") => [
         BotReplies, WebhookOptions, WebhookDrops, WebhookBacklog;
+    ]
+    ExportStatus::Omitted("invitations") => [
+        Invitations;
     ]
     ExportStatus::Omitted("reports") => [
         Report, LastReport, ReportByReporter, ReportBySubject;

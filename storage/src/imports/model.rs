@@ -120,6 +120,8 @@ pub enum Restriction {
     StandIn {
         at_ms: u64,
     },
+    /// Only this account of a provider signs in as the user. It needs [`version::SIGN_IN`].
+    Binding(u128),
 }
 
 /// Names a conversation before it has an ID, so that its steps need not wait for each other.
@@ -320,6 +322,7 @@ impl Import {
             | Self::Begin(_)
             | Self::Continue { .. }
             | Self::Cancel(_) => version::IMPORTS,
+            Self::Restrict { restriction: Restriction::Binding(_), .. } => version::SIGN_IN,
             Self::AdoptUnchanged { .. } => version::CHECKED_REMOVALS,
             Self::DiscardIf { .. } => version::CHECKED_DISCARDS,
             _ => version::IMPORT_CORRECTIONS,

@@ -8,7 +8,7 @@ use super::apply::{check_users, require};
 use super::members::Importing;
 use super::model::{FormerMember, Restriction, Step};
 use super::record::keys;
-use super::users::{DELETION, FILE_QUOTA, SUSPENSION};
+use super::users::{BINDING, DELETION, FILE_QUOTA, SUSPENSION};
 use crate::catalogue::Kind;
 use crate::command::Reply;
 use crate::conversations::Terms;
@@ -41,6 +41,11 @@ pub(super) fn restrict(
         Restriction::Suspension => once(tx, user, SUSPENSION, |tx| access::suspend(tx, user, true)),
         Restriction::FileQuota(bytes) => once(tx, user, FILE_QUOTA, |tx| {
             FileCommand::SetQuota { user: user.clone(), quota: Some(bytes) }.apply(tx)
+        }),
+        Restriction::Binding(account) => once(tx, user, BINDING, |tx| {
+            let is_free = users::sign_in::can_bind(tx, user, account)?;
+            require(is_free, "this user or its `account` is bound to another here")?;
+            users::sign_in::bind(tx, user, account)
         }),
         Restriction::SignOut { device, at_ms } => {
             let mut known = tx.access(user)?.signed_out_ms;
@@ -178,7 +183,8 @@ impl View<'_> {
     ) -> Result<Vec<(UserId, Vec<u8>)>, Fault> {
         let mut found = Vec::new();
         // In the order of their keys.
-        for kind in [Kind::Deletion, Kind::ReusedName, Kind::Access, Kind::FileQuota] {
+        for kind in [Kind::Deletion, Kind::ReusedName, Kind::Access, Kind::FileQuota, Kind::Binding]
+        {
             let mut prefix = key_for(kind, "", "");
             prefix.pop();
             for (key, _) in self.metadata_after(prefix, after, limit - found.len())? {

@@ -32,6 +32,7 @@ const UNCHANGED_PROFILE: u8 = 5;
 pub(super) const SUSPENSION: u8 = 6;
 pub(super) const FILE_QUOTA: u8 = 7;
 pub(super) const DELETION: u8 = 8;
+pub(super) const BINDING: u8 = 9;
 
 pub(super) fn user(
     tx: &mut Tx<'_>,

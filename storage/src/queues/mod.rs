@@ -7,7 +7,9 @@ pub(crate) mod spans;
 mod fan_out;
 pub(crate) mod query;
 mod newest;
+mod changes;
 
+pub use self::changes::Changed;
 pub use self::item::{Item, ItemContent};
 pub use self::newest::PlainMessage;
 pub use self::query::{QueueBounds, QueuePage};

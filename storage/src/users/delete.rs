@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::limits::{ERASE_STEP_WORK, ERASE_WORK, ERASED_RELATIONS};
 use super::model::{Deletion, Erasing, Reuse};
 use super::query::DeletionLookup as _;
-use super::{access, anonymize, keys, traces};
+use super::{access, anonymize, keys, sign_in, traces};
 use crate::catalogue::USER_CLEANUPS;
 use crate::command::{Effect, Rejection, Reply};
 use crate::conversations::ConversationKind;
@@ -334,5 +334,6 @@ fn remove_remaining_data(
         metadata::forget(tx, &key)?;
     }
     metadata::put(tx, keys::limits(user), None)?;
+    sign_in::forget(tx, user)?;
     Ok((None, 0))
 }

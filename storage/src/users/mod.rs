@@ -1,4 +1,4 @@
-//! Users: suspension, sign-out, export and deletion.
+//! Users: sign-in, suspension, sign-out, export and deletion.
 
 mod model;
 mod limits;
@@ -6,6 +6,7 @@ pub(crate) mod keys;
 pub(crate) mod access;
 pub(crate) mod admin_access;
 pub(crate) mod own_limits;
+pub(crate) mod sign_in;
 pub(crate) mod delete;
 mod anonymize;
 pub(crate) mod traces;
@@ -19,3 +20,4 @@ pub use self::limits::{
     ERASE_STEP_WORK, ERASE_WORK, ERASE_WORK_BYTES, ERASED_PER_COMMAND, ERASED_RELATIONS,
 };
 pub use self::model::{Deletion, Erasing, Reuse, Trace, UserChange, UserRecord};
+pub use self::sign_in::SignInChange;

@@ -275,6 +275,7 @@ fn commands(vectors: &mut Vectors) {
             CreateGoverned: governance::create(),
             Govern: governance::govern(),
             EditVersion: governance::edit(),
+            SignIn: records::sign_in(),
         }
     );
     variants!(

@@ -36,6 +36,7 @@ mod releasing;
 mod reports;
 mod retries;
 mod rights;
+mod sign_in;
 mod stops;
 mod threads;
 mod webhooks;
@@ -143,6 +144,7 @@ pub(crate) struct Model {
     clocks: Clocks,
     feed: Feed,
     metadata: Metadata,
+    pub(crate) sign_ins: sign_in::SignIns,
     /// Whether the active version purges old messages.
     supports_purging: bool,
     /// Whether version 7's permissions apply.
@@ -390,6 +392,7 @@ impl Model {
             Command::Suspend { user, on } => self.suspend(&user, on),
             Command::ChangeAccess { user, change, by_admin } => self.alter(user, &change, by_admin),
             Command::EraseReactions { messages, .. } => self.erase_reactions(messages),
+            Command::SignIn { user, change } => self.sign_in(user, change),
             Command::SetLimits { user, limits } => self.set_limits(user, limits),
             Command::NotifyOfMentions { user, conversation } => {
                 self.notify_of_mentions(&user, &conversation)

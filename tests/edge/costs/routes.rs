@@ -13,6 +13,7 @@ use super::world::{policies, user};
 const NODES: &str = "it changes the cluster's nodes";
 const KEYS: &str = "it replaces or revokes keys";
 const DEV: &str = "only `roost dev` has it";
+const SIGNED_IN: &str = "it needs a person's sign-in, and reads only that user's records";
 const EVERYTHING: &str = "it reads the whole store by definition, past the counter";
 
 /// The routes without a case of their own, each with the reason.
@@ -21,6 +22,12 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("POST /v1/users/{user}/sign-out", "it waits for the next second, so its command is measured"),
     ("DELETE /v1/feed", "a feed with all the data can be ended only once"),
     ("POST /v1/links/phone", "it needs a demo user and a node that other machines can reach"),
+    ("POST /v1/sign-in/start", "it needs a provider, and reads one setting"),
+    ("POST /v1/sign-in", "it needs a code or an invitation, and reads only its user's records"),
+    ("POST /v1/sign-in/renewal", SIGNED_IN),
+    ("GET /v1/sign-in/devices", SIGNED_IN),
+    ("POST /v1/sign-in/devices", SIGNED_IN),
+    ("DELETE /v1/sign-in/devices/{device}", SIGNED_IN),
     ("GET /v1/dev", DEV),
     ("POST /v1/dev/kill", DEV),
     ("GET /v1/backup", EVERYTHING),
@@ -338,6 +345,10 @@ fn vendors() -> Vec<Case> {
 /// Settings, status and links.
 fn settings() -> Vec<Case> {
     let link = || http_with("POST /v1/links", json!({ "page": "console" }));
+    let sign_in =
+        || http_with("PUT /v1/sign-in/settings", json!({ "url": "https://chat.example.org" }));
+    let ann = json!({ "people": [{ "user": "ann" }], "existing": true });
+    let invite = || http_with("POST /v1/sign-in/invitations", ann.clone());
     let read = [
         "/v1/policies",
         "/v1/policies/presets/public",
@@ -358,6 +369,14 @@ fn settings() -> Vec<Case> {
     let mut cases = vec![
         link().constant(),
         http_with("POST /v1/session", json!({ "secret": "$secret" })).constant().given(link()),
+        sign_in().constant(),
+        http("GET /v1/sign-in").constant(),
+        http("GET /v1/sign-in/settings").constant().given(sign_in()),
+        http("DELETE /v1/sign-in/settings").constant().given(sign_in()),
+        invite().constant(),
+        http("DELETE /v1/sign-in/invitations/ann").constant().given(invite()),
+        http("DELETE /v1/sign-in/bindings/ann").constant(),
+        page("/v1/people"),
         http_with("PUT /v1/policies", policies()).constant(),
         http_with("PUT /v1/queues", json!({})).constant(),
         http_with("POST /v1/queues/dry-run", json!({ "items": 1_000_000 })).grows_with(&[Users]),

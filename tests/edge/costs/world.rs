@@ -36,7 +36,8 @@ pub(super) fn user(name: &str) -> UserId {
 
 /// The policies that cost most to check.
 pub(super) fn policies() -> Value {
-    let mut policies = json!({ "blocks": "strict", "push_tokens": "exclusive" });
+    let mut policies =
+        json!({ "blocks": "strict", "push_tokens": "exclusive", "directory": "anyone" });
     for name in SHARED_POLICIES {
         policies[name] = "shared".into();
     }

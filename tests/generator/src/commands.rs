@@ -240,6 +240,7 @@ impl Generator {
                 let messages = (0..count).map(|_| self.message()).map(|it| (it.0, it.1)).collect();
                 Command::EraseReactions { messages, completes_index: self.rng.chance(10) }
             }
+            Kind::SignIn => self.sign_in(),
             Kind::SetLimits => {
                 let limits = self.maybe(75, |this| this.text(MAX_NOTE_BYTES).into());
                 Command::SetLimits { user: self.user(), limits }

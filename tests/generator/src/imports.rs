@@ -133,12 +133,13 @@ impl Generator {
 
     fn restriction(&mut self, now_ms: u64) -> Import {
         let (mut user, at_ms) = (self.user(), self.past_ms(0, now_ms).min(now_ms));
-        let restriction = match self.rng.below(5) {
+        let restriction = match self.rng.below(6) {
             0 => Restriction::Suspension,
             1 => Restriction::FileQuota(self.number(100_000)),
             2 => Restriction::SignOut { device: self.maybe(50, |this| this.fresh("d")), at_ms },
             3 => Restriction::Deletion { at_ms },
-            _ => Restriction::StandIn { at_ms },
+            4 => Restriction::StandIn { at_ms },
+            _ => Restriction::Binding(self.account()),
         };
         if matches!(restriction, Restriction::Deletion { .. } | Restriction::StandIn { .. })
             && !self.invalid_chance(40)

@@ -135,6 +135,7 @@ kinds! {
     CreateGoverned: BackEnd, 7;
     Govern: BackEnd, 14;
     EditVersion: User, 20;
+    SignIn: BackEnd, 4;
 }
 
 impl Kind {

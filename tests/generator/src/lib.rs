@@ -15,6 +15,7 @@ mod kind;
 mod known;
 mod links;
 mod metadata;
+mod sign_in;
 mod values;
 mod commands;
 mod deliveries;
@@ -37,6 +38,7 @@ pub use self::burst::Burst;
 pub use self::kind::{Issuer, Kind};
 use self::known::KnownState;
 pub use self::rng::{Rng, seed_from_env};
+pub use sign_in::ACCOUNTS;
 
 /// Limits on the generated commands.
 #[derive(Debug, Clone)]

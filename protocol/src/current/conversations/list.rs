@@ -53,6 +53,10 @@ pub struct Conversations {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::LabelText))]
     pub label: Option<Label>,
+    /// Whether the response has a `mark`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "schema", schema(default = false))]
+    pub mark: bool,
 }
 
 impl FromFields for Conversations {
@@ -64,6 +68,7 @@ impl FromFields for Conversations {
             applied: f.optional_u64("applied")?,
             times: f.flag("times")?,
             label: f.label("label")?,
+            mark: f.flag("mark")?,
         })
     }
 }
@@ -85,6 +90,10 @@ pub struct ConversationsPage {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
+    /// On request: the resume token that covers this response, for the `cache_mark` of `connect`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = schema::Mark))]
+    pub mark: Option<CompactString>,
 }
 
 request! {
@@ -96,6 +105,8 @@ request! {
         applied: optional_number,
         /// Whether to report `active_at_ms`, `stale_at_ms` and `delivered_to`.
         times: flag,
+        /// Whether the response has a `mark`.
+        mark: flag,
     }
 }
 
@@ -115,6 +126,10 @@ pub struct ConversationShown {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
+    /// On request: the resume token that covers this response, for the `cache_mark` of `connect`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = schema::Mark))]
+    pub mark: Option<CompactString>,
 }
 
 request! {

@@ -35,6 +35,10 @@ pub struct History {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
     pub thread: Option<u64>,
+    /// Whether the response has a `mark`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "schema", schema(default = false))]
+    pub mark: bool,
 }
 
 impl FromFields for History {
@@ -46,6 +50,7 @@ impl FromFields for History {
             after: f.optional_u64("after")?,
             limit: f.optional_u32("limit")?,
             applied: f.optional_u64("applied")?,
+            mark: f.flag("mark")?,
         };
         if history.before.is_some() && history.after.is_some() {
             return Err(Refusal::bad("before", "and `after` are mutually exclusive"));
@@ -67,4 +72,8 @@ pub struct HistoryPage {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
+    /// On request: the resume token that covers this response, for the `cache_mark` of `connect`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = schema::Mark))]
+    pub mark: Option<CompactString>,
 }

@@ -134,13 +134,17 @@ final class HistoryPage {
   /// Ignores unknown fields.
   HistoryPage.fromJson(Json json) :
     messages = List<Message>.unmodifiable((json['messages'] as List<Object?>).map((it) => Message.fromJson(it as Json))),
-    more = json['more'] as bool;
+    more = json['more'] as bool,
+    mark = json['mark'] == null ? null : json['mark'] as String;
 
   /// Messages in ascending order.
   final List<Message> messages;
 
   /// Whether there are more in the request's direction.
   final bool more;
+
+  /// On request: the resume token that covers this response, for the `cache_mark` of `connect`.
+  final String? mark;
 }
 
 /// A connection's limits, as returned by `connect`.
@@ -462,7 +466,8 @@ final class ConversationsPage {
   ConversationsPage.fromJson(Json json) :
     conversations = List<Conversation>.unmodifiable((json['conversations'] as List<Object?>).map((it) => Conversation.fromJson(it as Json))),
     more = json['more'] as bool,
-    next = json['next'] == null ? null : json['next'] as String;
+    next = json['next'] == null ? null : json['next'] as String,
+    mark = json['mark'] == null ? null : json['mark'] as String;
 
   /// In the order that was asked for.
   final List<Conversation> conversations;
@@ -472,6 +477,9 @@ final class ConversationsPage {
 
   /// The next page's `after`; null on the last page.
   final String? next;
+
+  /// On request: the resume token that covers this response, for the `cache_mark` of `connect`.
+  final String? mark;
 }
 
 enum ConversationKind {

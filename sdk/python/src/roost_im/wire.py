@@ -888,7 +888,7 @@ class Follower:
 
 @dataclass(frozen=True, slots=True)
 class Policies:
-    """What users may do. By default nothing is restricted, and backends never are."""
+    """What users may do. By default only `directory` restricts them, and backends never are."""
 
     direct: Whom = "anyone"
     """With whom a user may begin a direct conversation."""
@@ -943,6 +943,8 @@ class Policies:
     """The contact requests that a user may send per day, at each node."""
     user_devices_per_day: int | None = field(default=None, kw_only=True)
     """The devices that a user may register per day, at each node."""
+    directory: Literal["back_end", "anyone"] = field(default="back_end", kw_only=True)
+    """Who may find users by name."""
 
     @classmethod
     def parse(cls, found: Json) -> Policies:
@@ -970,6 +972,7 @@ class Policies:
             user_recipients_per_day=found.get("user_recipients_per_day"),
             user_contact_requests_per_day=found.get("user_contact_requests_per_day"),
             user_devices_per_day=found.get("user_devices_per_day"),
+            directory=found.get("directory", "back_end"),
         )
 
 

@@ -22,6 +22,17 @@ pub enum Rights {
     Admin,
 }
 
+/// How a person has signed in at the chat page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum SignInMethod {
+    /// At an identity provider, or from a device that did. The token cannot be renewed.
+    Provider,
+    /// With an administrator's invitation, or from a device that did.
+    Invitation,
+}
+
 /// A token's claims as they are on the wire.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Claims {
@@ -51,6 +62,9 @@ pub(super) struct Claims {
     /// The backends' and administrators' tokens that this one was obtained with.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) roost_by: Vec<Issuer>,
+    /// Counts only if one of the cluster's keys has signed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) roost_sign_in: Option<SignInMethod>,
     /// See [`Scopes`](super::Scopes). Either of these claims makes a limited backend token, whatever else is claimed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub(super) roost_scopes: Option<Value>,

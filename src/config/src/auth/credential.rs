@@ -8,7 +8,7 @@ use roost_cluster::host::unix_ms;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{Identity, Rights, Scopes, Verifier, VerifyingKey};
+use super::{Identity, Rights, Scopes, SignInMethod, Verifier, VerifyingKey};
 
 /// Who holds a key's private half. The values are part of a [`KeyHash`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,6 +82,7 @@ pub struct Credential {
     pub(super) issuers: Box<[Issuer]>,
     pub(super) scopes: Option<Box<Scopes>>,
     pub(super) signed_by_cluster_ms: Option<u64>,
+    pub(super) sign_in: Option<SignInMethod>,
 }
 
 impl Credential {
@@ -100,7 +101,13 @@ impl Credential {
         &self.issuers
     }
 
-    pub(super) fn issuers_of_offspring(&self, now_ms: u64) -> Vec<Issuer> {
+    /// How its user has signed in, if the token comes from the chat page.
+    pub fn sign_in(&self) -> Option<SignInMethod> {
+        self.sign_in
+    }
+
+    /// The issuers of a token that is obtained with this one.
+    pub fn issuers_of_offspring(&self, now_ms: u64) -> Vec<Issuer> {
         // An issuer's clock may be ahead.
         let own = (self.rights >= Rights::Backend).then(|| Issuer::of(self));
         let own = own.map(|it| Issuer { issued_at_ms: it.issued_at_ms.min(now_ms), ..it });
@@ -152,6 +159,7 @@ impl Verifier {
             issuers: issuers.into(),
             scopes: None,
             signed_by_cluster_ms: None,
+            sign_in: None,
         }
     }
 

@@ -7,7 +7,7 @@ use roost_cluster::host::unix_ms;
 use roost_storage::model::{DeviceId, UserId};
 
 use super::claims::{Claims, Seconds};
-use super::{Credential, KeyError, Rights, Scopes};
+use super::{Credential, Issuer, KeyError, Rights, Scopes, SignInMethod};
 use crate::keys::{TokenKeys, key_id};
 
 /// The claims that [`SigningKey::mint`] writes into a token.
@@ -112,6 +112,20 @@ impl SigningKey {
             roost_iat_ms: Some(parent.issued_at_ms.unwrap_or(0).min(now_ms)),
             roost_keys: parent.keys.clone(),
             roost_by: parent.issuers_of_offspring(now_ms),
+            ..grant.claims(now_ms)
+        })
+    }
+
+    /// Like [`Self::mint_at`], for a person at the chat page. The revocation of one of `issuers` ends the token.
+    pub fn mint_for_person(
+        &self,
+        grant: &Grant,
+        (method, issuers): (SignInMethod, Vec<Issuer>),
+        now_ms: u64,
+    ) -> Result<String, KeyError> {
+        self.sign(&Claims {
+            roost_sign_in: Some(method),
+            roost_by: issuers,
             ..grant.claims(now_ms)
         })
     }

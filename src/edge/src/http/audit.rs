@@ -33,7 +33,9 @@ const MAX_REMEMBERED: usize = 10_000;
 
 /// The client's address, as an extension of its request.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ClientAddress(pub(super) IpAddr);
+pub(crate) struct ClientAddress(pub(crate) IpAddr);
+
+impl Describe for Extension<ClientAddress> {}
 
 /// What the guard and the handler add to a request's line.
 #[derive(Debug, Default)]

@@ -57,7 +57,7 @@ macro_rules! bind {
     };
 }
 
-pub(super) use bind;
+pub(crate) use bind;
 
 /// JSON with status 201.
 pub(super) fn created<T>(body: T) -> (StatusCode, Json<T>) {

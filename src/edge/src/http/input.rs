@@ -129,7 +129,7 @@ fn invalid_body_error(why: &serde_json::Error, path: &serde_path_to_error::Path)
 }
 
 /// Query parameters.
-pub(super) struct Params<T>(pub(super) T);
+pub(crate) struct Params<T>(pub(crate) T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
     type Rejection = ApiError;

@@ -13,9 +13,9 @@ mod phase;
 mod guard;
 pub(crate) mod audit;
 mod unknown;
-mod input;
+pub(crate) mod input;
 pub(crate) mod route;
-mod bind;
+pub(crate) mod bind;
 mod description;
 mod tags;
 mod join;
@@ -76,6 +76,7 @@ fn routes() -> Vec<Route> {
         ws::routes,
         tokens::routes,
         links::routes,
+        pages::sign_in::routes,
         dev::routes,
         conversations::routes,
         directory::routes,

@@ -8,7 +8,7 @@ use axum::http::header::{
     CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH,
     REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use base64::Engine as _;
@@ -33,6 +33,10 @@ struct Chat;
 struct Console;
 
 #[derive(Embed)]
+#[folder = "../../web/team"]
+struct Team;
+
+#[derive(Embed)]
 #[folder = "../../web/shared"]
 struct Shared;
 
@@ -52,6 +56,7 @@ fn web_asset(path: &str) -> Option<EmbeddedFile> {
         ("api", file) => Api::get(file),
         ("chat", file) => Chat::get(file),
         ("console", file) => Console::get(file),
+        ("team", file) => Team::get(file),
         ("shared", file) => Shared::get(file),
         _ => None,
     }
@@ -74,6 +79,7 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
     };
     Router::new()
         .route("/", page("chat/index.html"))
+        .route("/chat", page("team/index.html"))
         .route("/console", page("console/index.html"))
         .route("/api", page("api/index.html"))
         .route("/web/{*path}", get(web))
@@ -84,9 +90,12 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
 async fn serve_web(context: &Context, path: &str, headers: &HeaderMap) -> Response {
     let mut response = serve_file(path, web_asset(path), headers).await;
     if (path.ends_with(".html") || path.ends_with(".svg"))
-        && let Ok(policy) = policy(context).parse()
+        && let Ok(policy) = policy(context, path == "team/index.html").parse()
     {
         response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
+    }
+    if path == "team/worker.js" {
+        response.headers_mut().insert("service-worker-allowed", HeaderValue::from_static("/chat"));
     }
     response
 }
@@ -133,12 +142,17 @@ fn content_type(path: &str) -> &'static str {
         Some((_, "css")) => "text/css; charset=utf-8",
         Some((_, "js")) => "text/javascript; charset=utf-8",
         Some((_, "svg")) => "image/svg+xml",
+        Some((_, "png")) => "image/png",
+        Some((_, "webmanifest")) => "application/manifest+json",
         _ => "application/octet-stream",
     }
 }
 
 /// The Content Security Policy: only the node's own files, connections only to the cluster, and no markup from strings.
-fn policy(context: &Context) -> String {
+/// A page that `can_be_installed` also has a manifest and a service worker, whose address needs a Trusted Types policy.
+fn policy(context: &Context, can_be_installed: bool) -> String {
+    let types =
+        if can_be_installed { "worker; worker-src 'self'; manifest-src 'self'" } else { "'none'" };
     let (mut nodes, mut media) = (String::new(), String::new());
     for address in origin::members(context) {
         for scheme in ["http", "https", "ws", "wss"] {
@@ -149,6 +163,6 @@ fn policy(context: &Context) -> String {
     format!(
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:{media}; \
          media-src 'self' blob:{media}; connect-src 'self'{nodes}; base-uri 'none'; form-action 'none'; \
-         frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+         frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types {types}"
     )
 }

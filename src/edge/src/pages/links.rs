@@ -64,9 +64,7 @@ async fn create_for_phone(
 ) -> Result<(StatusCode, Json<PhoneLink>), ApiError> {
     let url = address_for_phone(&context, &headers).map(|address| url(&headers, &address));
     let Link { url, expires_in_s } = context.create_phone_link(&by, url.as_deref())?;
-    let code = QrCode::new(&url)
-        .map_err(|_| ApiError::new(ErrorCode::Internal, "the link is too long for a QR code"))?;
-    let qr = code.render::<svg::Color<'_>>().min_dimensions(240, 240).build();
+    let qr = qr_code(&url)?;
     Ok((StatusCode::CREATED, Json(PhoneLink { url, qr, expires_in_s })))
 }
 
@@ -86,18 +84,25 @@ async fn begin(
     Ok(Json(session))
 }
 
+/// A link as an SVG image.
+pub(super) fn qr_code(url: &str) -> Result<String, ApiError> {
+    let code = QrCode::new(url)
+        .map_err(|_| ApiError::new(ErrorCode::Internal, "the link is too long for a QR code"))?;
+    Ok(code.render::<svg::Color<'_>>().min_dimensions(240, 240).build())
+}
+
 fn url(headers: &HeaderMap, address: &str) -> String {
     format!("{}://{address}", origin::scheme(headers))
 }
 
 /// The node addresses for a page: first this node's, as the browser sees it, then the others.
-fn nodes(context: &Context, headers: &HeaderMap) -> Vec<String> {
+pub(super) fn nodes(context: &Context, headers: &HeaderMap) -> Vec<String> {
     let own = origin::requested_host(headers).map(str::to_owned);
     own.into_iter().chain(origin::others(context)).collect()
 }
 
 /// The address for a phone: the one that the browser used or the advertised one, or else a local interface's.
-fn address_for_phone(context: &Context, headers: &HeaderMap) -> Option<String> {
+pub(super) fn address_for_phone(context: &Context, headers: &HeaderMap) -> Option<String> {
     let received = context.client_addresses().find(|(id, _)| *id == context.node_id());
     let known = origin::requested_host(headers).map(str::to_owned);
     let named = known.into_iter().chain(received.map(|(_, address)| address));

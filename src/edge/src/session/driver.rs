@@ -423,6 +423,9 @@ impl<L: Link> Driver<L> {
                     Done::Event(Event::Answered { id, operation, result })
                 });
             }
+            Action::SetBackground(on) => {
+                self.registration.iter().for_each(|it| it.set_background(on))
+            }
             Action::TakeMail => {
                 return ControlFlow::Continue(Some(Event::Pushes(self.notifier.take_mail())));
             }

@@ -146,6 +146,8 @@ pub(crate) enum Action {
         after: u64,
         limit: usize,
     },
+    /// Move the connection to the background, or back.
+    SetBackground(bool),
     /// Take out what is in the mailbox; [`Event::Pushes`] follows.
     TakeMail,
     /// Send a frame; [`Event::Written`] follows.

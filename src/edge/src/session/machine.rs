@@ -345,7 +345,8 @@ impl Session {
                 self.in_flight += 1;
                 open.acknowledge(id, ack.seq, self.busy);
             }
-            Request::Ping(_) => {
+            Request::Ping(ping) => {
+                out.extend(ping.background.map(Action::SetBackground));
                 let pong = build!(Pong { server_time_ms: clock() });
                 self.answer(id, Some(kind), Ok(pong.into()), out);
             }

@@ -123,6 +123,7 @@ fn format_action(action: &Action) -> Option<String> {
         Action::Read { id, request, seen } => {
             format!("read {id}: {} seen {seen}", request.kind().as_str())
         }
+        Action::SetBackground(on) => format!("background {on}"),
         Action::TakeMail => "take mail".to_owned(),
         Action::ReadQueue { after, limit } => format!("read queue after {after}, {limit}"),
         Action::Close { code, .. } => format!("close {} {code}", code.number()),

@@ -4,7 +4,7 @@
 //! Each takes a [proof](crate::Proof) of the rights that it needs, validates its request, and executes it.
 
 mod links;
-mod demo_users;
+pub(crate) mod demo_users;
 mod dev;
 
 pub(crate) mod conditional;

@@ -89,14 +89,15 @@ impl Reads {
         let limit = page_limit(request.limit)?;
         let order = request.order.unwrap_or(ConversationOrder::Id);
         let after = Cursor::read(order, request.after.as_deref())?;
-        let applied = self.cluster.applied();
+        let (applied, has_mark) = (self.cluster.applied(), request.mark);
         let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| {
             let label = request.label.as_ref().map(Label::as_str);
             conversations_page(view, clock_ms, (&user, label), after, limit, request.times)
         });
         let (conversations, next) = found.await?;
-        Ok(build!(ConversationsPage { conversations, more: next.is_some(), next, applied }))
+        let mark = self.mark_if(has_mark)?;
+        Ok(build!(ConversationsPage { conversations, more: next.is_some(), next, applied, mark }))
     }
 
     /// One conversation of the user's.
@@ -127,7 +128,8 @@ impl Reads {
         let not_a_member = || error(ErrorCode::NotAMember, "not a member of this conversation");
         let (conversation, banned) = found.await??.ok_or_else(not_a_member)?;
         let banned = banned.into_iter().map(CompactString::from).collect();
-        Ok(build!(ConversationShown { conversation, banned, applied }))
+        let mark = self.mark_if(request.mark)?;
+        Ok(build!(ConversationShown { conversation, banned, applied, mark }))
     }
 }
 

@@ -101,13 +101,14 @@ pub async fn admit(
         lease,
         submitted: Default::default(),
     };
-    device_session.register(service, deadline).await?;
+    device_session.register(service, connect.background, deadline).await?;
     let logout_key = match connect.logout_key {
         true => service.logout_key(&user, &device, index.is_some()).await,
         false => None,
     };
 
     let now_ms = service.cluster.unix_ms();
+    notifier.set_background(connect.background);
     let registration = service.hub.register(
         &user,
         (&device, kind),
@@ -140,11 +141,7 @@ pub async fn admit(
 
     let position = ClientPosition {
         after: connect.after,
-        is_token_known: connect
-            .mark
-            .as_deref()
-            .map(|mark| service.reads.knows(mark))
-            .transpose()?,
+        is_token_known: knows_resume_tokens(service, &connect)?,
         ahead: index.is_some_and(|index| connect.applied.is_some_and(|seen| seen > index)),
         assigned_offset: service.reads.seq_offset(&user, &device),
     };
@@ -155,6 +152,10 @@ pub async fn admit(
     let is_far_behind =
         connect.max_backlog.is_some_and(|max| bounds.tail.saturating_sub(start) > max);
     let window = if is_far_behind { 0 } else { u64::from(window_size(connect.window)) };
+    let changes = match is_far_behind && resumed && connect.changes {
+        true => Box::pin(service.reads.backlog_changes(&user, (start, bounds.tail))).await?,
+        false => None,
+    };
     let connected = build!(Connected {
         user: user.as_str().into(),
         device: connect.device,
@@ -171,6 +172,8 @@ pub async fn admit(
         server_time_ms: now_ms,
         limits: build!(Limits { window }),
         logout_key,
+        cache_valid: !restored && connect.mark.is_some() && connect.cache_mark.is_some(),
+        changes,
         previous_owner_deleted_at_ms: service
             .reads
             .read_inline(|view| view.deleted_to_ms(&user))?
@@ -198,6 +201,13 @@ async fn authorize(
         return Err(error(ErrorCode::Unauthorized, "the token is for another device"));
     }
     Ok(identity)
+}
+
+/// Whether this node recognizes the client's resume tokens; `None` without one for its position.
+fn knows_resume_tokens(service: &Service, connect: &Connect) -> Result<Option<bool>, ErrorBody> {
+    let knows = |mark: &str| service.reads.knows(mark);
+    let Some(mark) = &connect.mark else { return Ok(None) };
+    Ok(Some(knows(mark)? && connect.cache_mark.as_deref().map_or(Ok(true), knows)?))
 }
 
 /// The result of the read barrier.
@@ -239,8 +249,7 @@ async fn barrier_and_timestamp(
         Err(why) => why,
     };
     let bounds = service.reads.queue_bounds(user)?;
-    let is_resume_token_known =
-        connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?;
+    let is_resume_token_known = knows_resume_tokens(service, connect)?;
     match (why, connect.after) {
         (SubmitError::NotAvailable | SubmitError::DeadlineExceeded, Some(after))
             if is_resume_token_known != Some(false)

@@ -50,15 +50,17 @@ impl DeviceSession {
         }
     }
 
-    /// Registers the device and records its use, unless the record is current.
+    /// Registers the device and records its use, unless the record is current. A use counts as last seen, so a
+    /// connection in the background records none.
     pub(crate) async fn register(
         &self,
         service: &Service,
+        is_background: bool,
         deadline: Instant,
     ) -> Result<(), ErrorBody> {
         let existing = service.reads.device(&self.user, &self.device)?;
         // The first state machine version does not record use.
-        let records_use = service.version() >= version::DEVICE_REPLACEMENT;
+        let records_use = !is_background && service.version() >= version::DEVICE_REPLACEMENT;
         let stale_before_ms = service.cluster.unix_ms().saturating_sub(DEVICE_USE_MS);
         if existing.is_some_and(|record| {
             record.kind == self.kind && (!records_use || record.used_at_ms > stale_before_ms)

@@ -41,6 +41,8 @@ pub struct Notifier {
     quiet: AtomicBool,
     /// Whether it gets typing indicators: once connected, unless pushes are off.
     wants_ephemeral: AtomicBool,
+    /// Whether nobody is looking at the device.
+    background: AtomicBool,
     /// Whether a liveness probe is unanswered.
     probe_pending: AtomicBool,
     /// Pushes that do not come from its queue.
@@ -73,6 +75,16 @@ impl Notifier {
     /// Whether nothing is pushed to this session.
     pub(crate) fn is_quiet(&self) -> bool {
         self.quiet.load(Ordering::Relaxed)
+    }
+
+    /// Whether the connection is in the background, and so has no presence.
+    pub(crate) fn is_background(&self) -> bool {
+        self.background.load(Ordering::Relaxed)
+    }
+
+    /// After the registration, use [`Registration::set_background`](super::registry::Registration::set_background).
+    pub(crate) fn set_background(&self, is_background: bool) {
+        self.background.store(is_background, Ordering::Relaxed);
     }
 
     /// Enables typing indicators.

@@ -4,6 +4,7 @@
 //! a lookup for each queue that grew, and a flag on each of its sessions. A few sessions are woken inline, many in
 //! [`Waves`]. Notifications coalesce: a session flagged twice before it wakes reads its queue once.
 
+mod foreground;
 mod untimestamped;
 
 use std::collections::HashMap;
@@ -24,6 +25,7 @@ use roost_storage::planted::{self, Bug};
 use roost_storage::store::{MetadataKey, View};
 use tokio::sync::watch;
 
+use self::foreground::Departures;
 pub(crate) use self::untimestamped::UntimestampedSession;
 use super::follow::QueueSubscribers;
 use super::notifier::{GREW, Notifier, POLL, REMOVED, REPLACED, STATE_REPLACED, STOPPED};
@@ -51,10 +53,10 @@ struct SessionEntry {
 }
 
 impl SessionEntry {
-    /// The device, if it is of a kind that is online while it is connected.
+    /// The device, if it is in the foreground, and of a kind that is online while it is connected.
     fn online(&self) -> Option<OnlineDevice> {
         let is_online = matches!(self.kind, DeviceKind::App | DeviceKind::Web);
-        is_online.then(|| OnlineDevice {
+        (is_online && !self.notifier.is_background()).then(|| OnlineDevice {
             device: self.device.clone(),
             kind: self.kind,
             since_ms: self.since_ms,
@@ -80,6 +82,7 @@ enum ConnectedAt {
 pub struct Hub {
     users: Mutex<HashMap<UserId, Vec<SessionEntry>>>,
     arrivals: AtomicU64,
+    departures: Departures,
     stopped: watch::Sender<Option<String>>,
     queue_subscribers: QueueSubscribers,
     waves: Waves,
@@ -103,6 +106,7 @@ impl Hub {
         Arc::new(Self {
             users,
             arrivals,
+            departures: Departures::new(),
             stopped,
             queue_subscribers,
             waves,
@@ -218,11 +222,6 @@ impl Hub {
         sessions.map(|entry| Arc::clone(&entry.notifier)).collect()
     }
 
-    /// The users with a local session.
-    pub(crate) fn connected(&self) -> Vec<UserId> {
-        self.users.lock().keys().cloned().collect()
-    }
-
     /// Records a client's arrival.
     pub(crate) fn arrival(&self) -> Arrival {
         Arrival(self.arrivals.fetch_add(1, Ordering::Relaxed))
@@ -264,7 +263,7 @@ impl Hub {
         }
         self.presence.moved(user);
         self.subscribers.changed([user]);
-        self.pending_last_seen.add(user);
+        self.record_foreground(user, &notifier);
         Registration { hub: Arc::clone(self), user: user.clone(), notifier }
     }
 
@@ -286,6 +285,7 @@ impl Hub {
     }
 
     fn unregister(&self, user: &UserId, notifier: &Arc<Notifier>) {
+        self.record_foreground(user, notifier);
         let mut users = self.users.lock();
         if let Some(sessions) = users.get_mut(user) {
             sessions.retain(|entry| !Arc::ptr_eq(&entry.notifier, notifier));
@@ -295,7 +295,6 @@ impl Hub {
         }
         drop(users);
         self.profiles.unwatch(notifier);
-        self.pending_last_seen.add(user);
         self.presence.unwatch(notifier);
         self.presence.moved(user);
         self.subscribers.changed([user]);
@@ -418,6 +417,10 @@ impl Observer for Hub {
         let mut online = self.online(users);
         online.retain(|user| !user.devices.is_empty());
         online
+    }
+
+    fn in_foreground(&self, users: Vec<UserId>) -> Vec<UserId> {
+        self.recently_in_foreground(users)
     }
 
     fn peer_online(&self, peer: NodeId, users: Vec<OnlineUser>) {

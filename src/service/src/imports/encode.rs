@@ -44,6 +44,11 @@ pub(super) fn user(
     }
     restrictions.extend(it.suspended.then_some(Restriction::Suspension));
     restrictions.extend(it.file_quota.map(Restriction::FileQuota));
+    if let Some(account) = &it.account {
+        let account = u128::from_str_radix(account, 16).ok().filter(|_| account.len() == 32);
+        let invalid = || bad_request("`account` must have 32 hexadecimal digits");
+        restrictions.push(Restriction::Binding(account.ok_or_else(invalid)?));
+    }
     restrictions.extend(it.deleted_at_ms.map(|at_ms| {
         if it.stand_in { Restriction::StandIn { at_ms } } else { Restriction::Deletion { at_ms } }
     }));

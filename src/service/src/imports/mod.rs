@@ -348,6 +348,10 @@ fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFa
                 .map(|(device, at_ms)| (device.to_string(), at_ms))
                 .collect(),
             file_quota,
+            account: view
+                .binding(user)?
+                .filter(|_| deletion.is_none())
+                .map(|it| format!("{it:032x}")),
             deleted_at_ms: deletion.map(|it| it.at_ms),
             stand_in
         }),

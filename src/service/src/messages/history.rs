@@ -65,7 +65,7 @@ impl Reads {
             Err(rejection) => Ok(Err(rejection)),
         });
         let (messages, more) = found.await??;
-        Ok(build!(HistoryPage { messages, more, applied }))
+        Ok(build!(HistoryPage { messages, more, applied, mark: self.mark_if(history.mark)? }))
     }
 }
 

@@ -2,90 +2,86 @@
 //!
 //! One such event requires a scan of many members. So a webhook's calls skip these events, and add them to its *backlog*
 //! before they count as delivered. One slice of the backlog is processed between two calls. Progress is replicated, so
-//! the next leader repeats at most one slice.
+//! the next leader repeats at most one slice, or those since the oldest notification that is [held](super::grace).
 
-use std::ops::RangeInclusive;
-
+use roost_protocol::ErrorBody;
 use roost_storage::Fault;
 use roost_storage::model::{UserId, WebhookId};
 use roost_storage::store::{MetadataKey, View};
 use serde::{Deserialize, Serialize};
 
-use super::badges::Badges;
-use super::notify::{BATCH_SIZE, send_notices, style};
-use super::push::{self, Notices};
+use super::scan::ScanPosition;
 use crate::settings;
-use crate::webhooks::batch::Source;
-use crate::webhooks::call::Failure;
 use crate::webhooks::receiver::Receiver;
-
-/// Maximum store scans per slice, if they do not fill a call.
-const MAX_SCANS: usize = 8;
 
 /// The range of feed events that may still need notifications.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Backlog {
+struct Record {
     first: u64,
     /// The member after which the first event resumes.
     after: Option<UserId>,
     last: u64,
 }
 
-fn metadata_key(to: &Receiver<'_>) -> MetadataKey {
-    MetadataKey::WebhookBacklog(to.id.clone())
-}
-
 /// How many events a webhook's backlog spans.
 pub(crate) fn len(view: &View<'_>, id: &WebhookId) -> Result<u64, Fault> {
     let record = view.metadata(&MetadataKey::WebhookBacklog(id.clone()))?;
-    let backlog = settings::decode::<Backlog>(record.as_ref());
+    let backlog = settings::decode::<Record>(record.as_ref());
     Ok(backlog.map_or(0, |it| it.last.saturating_add(1).saturating_sub(it.first)))
 }
 
-/// Adds events to the backlog.
-pub(crate) async fn add(to: &Receiver<'_>, events: RangeInclusive<u64>) -> Result<(), Failure> {
-    let (first, last) = events.into_inner();
-    let backlog = match settings::read::<Backlog>(to.service, metadata_key(to)).await? {
-        Some(known) if known.first <= first => Backlog { last: last.max(known.last), ..known },
-        known => Backlog { first, after: None, last: known.map_or(last, |it| it.last.max(last)) },
-    };
-    Ok(settings::keep(to.service, metadata_key(to), Some(&backlog)).await?)
+/// A webhook's backlog at the leader.
+pub(super) struct Backlog {
+    /// The read position, which is beyond `last` if all is read.
+    next: ScanPosition,
+    last: u64,
+    stored: Option<Record>,
 }
 
-/// Sends the backlog's next slice. Returns whether there was a backlog.
-pub(crate) async fn send_next(
-    to: &Receiver<'_>,
-    source: &Source,
-    badges: &mut Badges,
-) -> Result<bool, Failure> {
-    let service = to.service;
-    let Some(mut backlog) = settings::read::<Backlog>(service, metadata_key(to)).await? else {
-        return Ok(false);
-    };
-    let (style, mut waiting) = (style(to).await?, Vec::new());
-    for _ in 0..MAX_SCANS {
-        let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
-        let Backlog { first, after, last } = backlog;
-        let read =
-            service.reads.view(move |view| match push::next_large(view, first..=last, now_ms)? {
-                Ok(seq) => {
-                    let after = after.as_ref().filter(|_| seq == first);
-                    Ok((seq, push::notices_for_event(view, &source, seq, after, style, now_ms)?))
-                }
-                Err(passed) => Ok((passed, Notices::default())),
-            });
-        let (seq, Notices { found, badge_checks, next, .. }) = read.await?;
-        waiting.extend(found);
-        badge_checks.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
-        backlog = Backlog { first: seq + u64::from(next.is_none()), after: next, last };
-        if backlog.first > last || waiting.len() >= BATCH_SIZE {
-            break;
+impl Backlog {
+    pub(super) async fn load(to: &Receiver<'_>) -> Result<Self, ErrorBody> {
+        let key = MetadataKey::WebhookBacklog(to.id.clone());
+        let stored: Option<Record> = settings::read(to.service, key).await?;
+        let Record { first, after, last } =
+            stored.clone().unwrap_or(Record { first: 1, after: None, last: 0 });
+        Ok(Self { next: ScanPosition { seq: first, after }, last, stored })
+    }
+
+    pub(super) fn is_stored(&self) -> bool {
+        self.stored.is_some()
+    }
+
+    /// The position and the last event of what is still to be read.
+    pub(super) fn unread(&self) -> Option<(ScanPosition, u64)> {
+        (self.next.seq <= self.last).then(|| (self.next.clone(), self.last))
+    }
+
+    /// Adds events, in ascending order.
+    pub(super) fn add(&mut self, events: &[u64]) {
+        let Some((first, last)) = events.first().zip(events.last()) else { return };
+        if self.next.seq > self.last.min(*first) {
+            self.next = ScanPosition::at(*first);
         }
+        self.last = self.last.max(*last);
     }
-    if !waiting.is_empty() {
-        send_notices(to, waiting).await?;
+
+    pub(super) fn advance(&mut self, next: ScanPosition) {
+        self.next = next;
     }
-    let left = Some(&backlog).filter(|backlog| backlog.first <= backlog.last);
-    settings::keep(service, metadata_key(to), left).await?;
-    Ok(true)
+
+    /// Stores what is unread, and all from the oldest held notification on.
+    pub(super) async fn save(
+        &mut self,
+        to: &Receiver<'_>,
+        held: Option<&ScanPosition>,
+    ) -> Result<(), ErrorBody> {
+        let ScanPosition { seq, after } = held.map_or(&self.next, |it| it.min(&self.next)).clone();
+        let record = (seq <= self.last).then_some(Record { first: seq, after, last: self.last });
+        if record != self.stored {
+            let key = MetadataKey::WebhookBacklog(to.id.clone());
+            settings::keep(to.service, key, record.as_ref()).await?;
+            self.stored = record;
+        }
+        Ok(())
+    }
 }

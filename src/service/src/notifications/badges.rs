@@ -346,6 +346,7 @@ mod tests {
             conversation: ConversationId::new(format!("{:064}", n / 2)).unwrap(),
             seq: n,
             expires_at_ms: None,
+            due_ms: 0,
             event: json!({ "id": "evt" }),
         };
         let display_state =

@@ -1,7 +1,9 @@
-//! Push notifications: devices' tokens and members' preferences, each notification's content ([`push`], [`badges`]), and
-//! its delivery by webhooks ([`notify`]) or the built-in [`senders`].
+//! Push notifications: devices' tokens and members' preferences, each notification's content ([`push`], [`badges`]), its
+//! time ([`scan`], [`grace`]), and its delivery by webhooks ([`notify`]) or the built-in [`senders`].
 
 pub(crate) mod push;
+pub(crate) mod scan;
+pub(crate) mod grace;
 pub(crate) mod notify;
 pub(crate) mod badges;
 pub(crate) mod backlog;

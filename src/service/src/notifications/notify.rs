@@ -1,24 +1,33 @@
 //! Calling a webhook with push notifications: one feed event may make none, or thousands.
+//!
+//! The task reads ahead of the stored cursor, which stays before the oldest notification that is [held](super::grace). So
+//! the next leader loses none, and repeats those of the last few seconds.
+
+use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use roost_protocol::ErrorBody;
+use roost_storage::command::Command;
 use roost_storage::feed::{Webhook, WebhookSettings};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
+use super::backlog::Backlog;
 use super::badges::{self, Badges};
-use super::push::{self, KINDS, Notice, Notices, RECONNECT_GRACE, Style};
-use super::{backlog, senders};
+use super::grace::Grace;
+use super::push::{KINDS, Notice, RECONNECT_GRACE, Style};
+use super::scan::{Origin, ScanPosition, Scanned, Scanner};
+use super::senders;
 use crate::settings::active;
 use crate::webhooks::batch::Source;
 use crate::webhooks::call::Failure;
 use crate::webhooks::receiver::Receiver;
 
 /// Maximum notifications per call.
-pub(crate) const BATCH_SIZE: usize = 200;
-/// Maximum scans in one read of the store.
-const SCANS_PER_READ: usize = 32;
+const BATCH_SIZE: usize = 200;
+/// Minimum interval between two commits of the cursor.
+const SAVE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Whether a webhook wants notifications, and nothing else.
 pub(crate) fn wants_only_notifications(settings: &WebhookSettings) -> bool {
@@ -31,78 +40,172 @@ impl From<ErrorBody> for Failure {
     }
 }
 
-/// Sends a webhook the notifications for the events up to its `next`, in batches. A retried batch keeps its ID.
-pub(crate) async fn notify(
-    to: &Receiver<'_>,
-    source: &Source,
-    hook: &Webhook,
-    badges: &mut Badges,
-) -> Result<(), Failure> {
-    let service = to.service;
-    let style = style(to).await?.without_large();
-    let (mut waiting, mut skipped_large) = (Vec::new(), Vec::new());
-    let (mut position, last) = (Some((hook.taken + 1, None)), hook.next);
-    while position.is_some() {
-        let (source, now_ms, mut count) =
-            (source.clone(), service.cluster.unix_ms(), waiting.len());
-        let read = service.reads.view(move |view| {
-            let mut scans = Vec::new();
-            while count < BATCH_SIZE
-                && scans.len() < SCANS_PER_READ
-                && let Some((seq, after)) = position
-            {
-                let mut notices =
-                    push::notices_for_event(view, &source, seq, after.as_ref(), style, now_ms)?;
-                position = match notices.next.take() {
-                    Some(member) => Some((seq, Some(member))),
-                    None => (seq < last).then_some((seq + 1, None)),
-                };
-                count += notices.found.len();
-                scans.push((seq, notices));
-            }
-            Ok((scans, position))
+/// A push webhook's state at the leader.
+#[derive(Default)]
+pub(crate) struct Notifying {
+    pub(crate) badges: Badges,
+    /// `None` until it is taken from the stored state.
+    reading: Option<Reading>,
+}
+
+/// What was read beyond the stored cursor.
+struct Reading {
+    /// The range of the stored cursor if nobody else has moved it. A commit may have an unknown outcome.
+    saved: (u64, u64),
+    next_save: Instant,
+    small: ScanPosition,
+    large: Backlog,
+    grace: Grace,
+    /// Whether the last call failed, so that its notifications come first again.
+    has_failed: bool,
+}
+
+impl Notifying {
+    /// Makes the calls that are due. Returns whether there may be more.
+    pub(crate) async fn step(
+        &mut self,
+        to: &Receiver<'_>,
+        source: &Source,
+        hook: &Webhook,
+    ) -> Result<bool, Failure> {
+        let (service, Self { badges, reading }) = (to.service, self);
+        while let Some(mut due) = badges.due(service, to.id).await? {
+            send(to, std::mem::take(&mut due.events)).await?;
+            badges.sent(service, due).await?;
+        }
+        badges.sweep(service, to.id).await?;
+        // A replay moves the cursor.
+        let current = reading.take().filter(|it| (it.saved.0..=it.saved.1).contains(&hook.taken));
+        let reading = reading.insert(match current {
+            Some(current) => current,
+            None => Reading::resume(to, hook).await?,
         });
-        let scans;
-        (scans, position) = read.await?;
-        for (seq, Notices { found, badge_checks, is_large, .. }) in scans {
-            skipped_large.extend(is_large.then_some(seq));
-            waiting.extend(found);
-            badge_checks.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
+        let has_more = reading.step(to, source, badges).await?;
+        reading.save(to, hook).await?;
+        Ok(has_more)
+    }
+}
+
+impl Reading {
+    async fn resume(to: &Receiver<'_>, hook: &Webhook) -> Result<Self, Failure> {
+        Ok(Self {
+            saved: (hook.taken, hook.taken),
+            next_save: Instant::now(),
+            small: ScanPosition::at(hook.taken + 1),
+            large: Backlog::load(to).await?,
+            grace: Grace::default(),
+            has_failed: false,
+        })
+    }
+
+    /// Sends what is due, then some events of small conversations, and then a slice of the backlog.
+    async fn step(
+        &mut self,
+        to: &Receiver<'_>,
+        source: &Source,
+        badges: &mut Badges,
+    ) -> Result<bool, Failure> {
+        let service = to.service;
+        let tail = service.reads.queue_bounds(&to.settings.queue())?.tail;
+        if self.small.seq > tail && self.large.unread().is_none() && self.grace.is_empty() {
+            return Ok(false);
         }
-        if waiting.len() >= BATCH_SIZE || position.is_none() && !waiting.is_empty() {
-            send_notices(to, std::mem::take(&mut waiting)).await?;
+        // After a restart, clients need time to reconnect and acknowledge.
+        sleep(RECONNECT_GRACE.saturating_sub(service.began.elapsed())).await;
+        let policies = &active::load(service)?.policies;
+        let style = Style::new(&to.settings.kinds, policies, to.supports_bot_replies());
+        let scanner = || Scanner {
+            source: source.clone(),
+            style,
+            sender: None,
+            now_ms: service.cluster.unix_ms(),
+        };
+
+        // A retried call has only the failed one's events, and so keeps its ID.
+        let now_ms = if self.has_failed { 0 } else { service.cluster.unix_ms() };
+        let due = self.grace.take_due(service, scanner(), now_ms).await?;
+        self.call(to, due).await?;
+        let mut has_more = false;
+        if !self.grace.is_full() && self.small.seq <= tail {
+            let (scanner, from) = (scanner(), self.small.clone());
+            let scanned = service.reads.view(move |view| scanner.small(view, from)).await?;
+            self.small = scanned.next.clone();
+            self.large.add(&scanned.skipped);
+            self.take(to, scanned, badges).await?;
+            has_more = true;
         }
+        if let Some((from, last)) = self.large.unread().filter(|_| !self.grace.is_full()) {
+            let scanner = scanner();
+            let scanned = service.reads.view(move |view| scanner.large(view, from, last)).await?;
+            self.large.advance(scanned.next.clone());
+            self.take(to, scanned, badges).await?;
+            has_more = true;
+        }
+        Ok(has_more || self.grace.next_due_ms().is_some_and(|ms| ms <= service.cluster.unix_ms()))
     }
-    match skipped_large.first().zip(skipped_large.last()) {
-        Some((first, last)) => backlog::add(to, *first..=*last).await,
-        None => Ok(()),
+
+    async fn take(
+        &mut self,
+        to: &Receiver<'_>,
+        Scanned { notices, badge_checks, .. }: Scanned,
+        badges: &mut Badges,
+    ) -> Result<(), Failure> {
+        badge_checks.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
+        let ready = self.grace.admit(to.service, notices).await;
+        self.call(to, ready).await
     }
-}
 
-/// The style of a webhook's notifications, once any are due.
-pub(crate) async fn style(to: &Receiver<'_>) -> Result<Style, Failure> {
-    // After a restart, clients need time to reconnect and acknowledge.
-    sleep(RECONNECT_GRACE.saturating_sub(to.service.began.elapsed())).await;
-    Ok(Style::new(
-        &to.settings.kinds,
-        &active::load(to.service)?.policies,
-        to.supports_bot_replies(),
-    ))
-}
-
-/// Calls a webhook with notifications and their badges.
-pub(crate) async fn send_notices(to: &Receiver<'_>, notices: Vec<Notice>) -> Result<(), Failure> {
-    send(to, badges::attach_badges(to.service, to.id, notices, to.supports_bot_replies()).await?)
-        .await
-}
-
-/// Calls a webhook with the updates of badges that are due.
-pub(crate) async fn update_badges(to: &Receiver<'_>, badges: &mut Badges) -> Result<(), Failure> {
-    while let Some(mut due) = badges.due(to.service, to.id).await? {
-        send(to, std::mem::take(&mut due.events)).await?;
-        badges.sent(to.service, due).await?;
+    /// Calls the webhook with notifications and their badges. After a failure, they are due again.
+    async fn call(
+        &mut self,
+        to: &Receiver<'_>,
+        notices: Vec<(Origin, Notice)>,
+    ) -> Result<(), Failure> {
+        let (origins, notices): (Vec<_>, Vec<_>) =
+            notices.into_iter().map(|(origin, it)| ((it.user.clone(), origin), it)).unzip();
+        self.has_failed = false;
+        if notices.is_empty() {
+            return Ok(());
+        }
+        let sent = async {
+            let has_badges = to.supports_bot_replies();
+            send(to, badges::attach_badges(to.service, to.id, notices, has_badges).await?).await
+        };
+        sent.await.inspect_err(|_| {
+            self.has_failed = true;
+            origins.into_iter().for_each(|(user, origin)| self.grace.hold(user, origin, 0));
+        })
     }
-    Ok(badges.sweep(to.service, to.id).await?)
+
+    /// Stores the backlog, and then the cursor, which may pass the backlog's events.
+    async fn save(&mut self, to: &Receiver<'_>, hook: &Webhook) -> Result<(), Failure> {
+        let is_time = self.next_save <= Instant::now();
+        if !is_time && !self.large.is_stored() {
+            return Ok(());
+        }
+        let oldest = |is_large| {
+            let held = self.grace.held().filter(|(_, origin)| origin.is_large == is_large);
+            held.map(|(_, origin)| &origin.position).min()
+        };
+        self.large.save(to, oldest(true)).await?;
+        let done = oldest(false).unwrap_or(&self.small).seq - 1;
+        // An earlier release has stored the end of a call that it may not have made.
+        if !is_time || done <= hook.taken || done < hook.next {
+            return Ok(());
+        }
+        (self.saved, self.next_save) = ((hook.taken, done), Instant::now() + SAVE_INTERVAL);
+        // The cursor can only move to the end of a call, so the first command records one.
+        let [first, second] = [hook.next, done].map(|taken| {
+            let command =
+                Command::Deliver { id: to.id.clone(), taken, next: done, answers: Vec::new() };
+            to.service.forward(command, to.service.deadline(), true)
+        });
+        // After a failure, the next step finds out who leads.
+        if let (_, Ok(_)) = tokio::join!(first, second) {
+            self.saved = (done, done);
+        }
+        Ok(())
+    }
 }
 
 /// Sends events to a webhook in order, in batches that its receiver accepts. Skips devices that use a built-in sender.

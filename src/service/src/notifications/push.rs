@@ -1,8 +1,7 @@
 //! Derives push notifications for offline devices from the feed.
 //!
-//! A device is not notified of what it has acknowledged, or what its user has read elsewhere. A message is due once it
-//! is [`ACK_GRACE`] old, which gives devices time to reconnect. An open connection proves nothing: a sleeping phone keeps
-//! its socket.
+//! A device is not notified of what it has acknowledged, or what its user has read elsewhere. [`grace`](super::grace)
+//! decides when.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -26,7 +25,7 @@ use crate::webhooks::batch::Source;
 
 /// The webhook kinds that select notifications, previews and names.
 pub(crate) const KINDS: [&str; 3] = roost_api::webhooks::PUSH_KINDS;
-/// How old a message is before anybody is notified of it.
+/// How old a message is before a user with a foreground connection is notified of it.
 pub(crate) const ACK_GRACE: Duration = Duration::from_secs(5);
 /// Time for clients to reconnect after this node starts.
 pub(crate) const RECONNECT_GRACE: Duration = Duration::from_secs(10);
@@ -136,6 +135,8 @@ pub(crate) struct Notice {
     pub(crate) seq: u64,
     /// When the message ends, in milliseconds since the Unix epoch.
     pub(crate) expires_at_ms: Option<u64>,
+    /// When the message is [`ACK_GRACE`] old, in milliseconds since the Unix epoch.
+    pub(crate) due_ms: u64,
     pub(crate) event: Value,
 }
 
@@ -151,23 +152,13 @@ pub(crate) struct Notices {
     pub(crate) is_large: bool,
 }
 
-/// The last of the events above `after` that is due, within a scan limit.
-pub(crate) fn due(view: &View<'_>, after: u64, max: usize, now_ms: u64) -> Result<u64, Fault> {
-    let page = view.queue_page(&UserId::feed(), after, max, now_ms)?;
-    let is_due = |item: &&Item| match &item.content {
-        ItemContent::Message { message, .. } | ItemContent::Finished { message, .. } => {
-            let at_ms = match (&item.content, message.progress()) {
-                (
-                    ItemContent::Finished { .. },
-                    Progress::Finished { at_ms } | Progress::Interrupted { at_ms },
-                ) => at_ms,
-                _ => message.at_ms,
-            };
-            now_ms.saturating_sub(at_ms) >= ACK_GRACE.as_millis() as u64
-        }
-        _ => true,
+/// When a message has been complete for [`ACK_GRACE`], in milliseconds since the Unix epoch.
+fn due_ms(message: &Message) -> u64 {
+    let at_ms = match message.progress() {
+        Progress::Finished { at_ms } | Progress::Interrupted { at_ms } => at_ms,
+        _ => message.at_ms,
     };
-    Ok(page.items.iter().take_while(is_due).last().map_or(after, |item| item.seq))
+    at_ms.saturating_add(ACK_GRACE.as_millis() as u64)
 }
 
 /// Whether an event triggers its message's notification: the send, or the end of streaming.
@@ -375,9 +366,9 @@ impl EventContext<'_> {
                 self.notices.badge_checks.extend(message.expires_at_ms.map(|ms| (user, ms)));
             }
         }
-        self.notices.found[first..]
-            .iter_mut()
-            .for_each(|it| it.expires_at_ms = message.expires_at_ms);
+        for notice in &mut self.notices.found[first..] {
+            (notice.expires_at_ms, notice.due_ms) = (message.expires_at_ms, due_ms(message));
+        }
         Ok(())
     }
 
@@ -409,6 +400,7 @@ impl EventContext<'_> {
                     conversation,
                     seq,
                     expires_at_ms: None,
+                    due_ms: 0,
                     event,
                 });
             }

@@ -1,7 +1,7 @@
 //! Reading and changing the [policies](crate::policies), and users' own limits.
 
 use roost_api::Freshness;
-use roost_api::policies::{GroupVisibility, Recipients, Whom};
+use roost_api::policies::{Directory, GroupVisibility, Recipients, Whom};
 use roost_api::usage::UserLimits;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
@@ -71,6 +71,7 @@ impl Service {
             || request.group_visibility != GroupVisibility::Anyone
             || request.contact_requests != Whom::Anyone
             || request.recipients != Recipients::Anyone
+            || request.directory != Directory::BackEnd
             || values(&mut limits_in(&request))[2..].iter().any(|limit| limit.is_some())
         {
             self.read_barrier().await?;

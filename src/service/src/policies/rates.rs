@@ -1,4 +1,4 @@
-//! Every per-user rate: those that the policies set, and the fixed ones for signals and searches.
+//! Every per-user rate: those that the policies set, and the fixed ones for signals, searches and sign-ins.
 //!
 //! Each node counts by itself, in memory. So a user who uses all nodes gets each allowance once at each.
 
@@ -12,7 +12,9 @@ use roost_storage::model::UserId;
 use tokio::time::Instant;
 
 use crate::errors::error;
-use crate::limits::{SEARCHES_PER_MINUTE, SIGNALS_PER_MINUTE};
+use crate::limits::{
+    DEVICE_LINKS_PER_MINUTE, SEARCHES_PER_MINUTE, SIGN_INS_PER_MINUTE, SIGNALS_PER_MINUTE,
+};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -38,6 +40,8 @@ pub(crate) enum Allowance {
     Uploads,
     Signals,
     Searches,
+    SignIns,
+    DeviceLinks,
     Bytes,
     FileBytes,
     Conversations,
@@ -66,6 +70,8 @@ impl Allowance {
             Self::Signals => ("signals", Rate::per_minute(SIGNALS_PER_MINUTE.into())),
             // A whole minute's searches may come at once, as typing and paging make them.
             Self::Searches => ("searches", Rate::at_once(SEARCHES_PER_MINUTE.into(), MINUTE)),
+            Self::SignIns => ("sign-ins", Rate::per_minute(SIGN_INS_PER_MINUTE.into())),
+            Self::DeviceLinks => ("links", Rate::at_once(DEVICE_LINKS_PER_MINUTE.into(), MINUTE)),
             Self::Bytes => policy!(user_bytes_per_day, Rate::per_day),
             Self::FileBytes => policy!(user_file_bytes_per_day, Rate::per_day),
             Self::Conversations => policy!(user_conversations_per_day, Rate::per_day),
@@ -218,6 +224,12 @@ impl RateLimiters {
             }
             Ok(())
         })
+    }
+
+    /// Takes one of an allowance that no policy changes.
+    pub(crate) fn take_fixed(&self, user: &UserId, allowance: Allowance) -> Result<(), ErrorBody> {
+        let owners = (user, &mut Allowances::default());
+        self.take(owners, &UserLimits::default(), &[allowance.times(1)], Instant::now())
     }
 
     /// Counts what has happened already. Returns how long the user is over the limit.

@@ -1,4 +1,4 @@
-//! Records when users were last connected, coarsely: a client that comes and goes all the time writes once a minute.
+//! Records when users last had a foreground connection, coarsely: a client that comes and goes all the time writes once a minute.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -54,7 +54,7 @@ pub(crate) async fn run(service: &Service) {
         let mut users = std::mem::take(&mut *pending.users.lock());
         if next_refresh <= Instant::now() {
             next_refresh = Instant::now() + refresh;
-            users.extend(service.hub.connected());
+            users.extend(service.hub.foreground_users());
         }
         if service.version() >= version::DIRECTORY {
             for users in Vec::from_iter(users).chunks(MAX_MEMBERS_PER_COMMAND) {

@@ -1,6 +1,7 @@
 //! Reading a user's queue, for pulls and for pushes.
 
 pub(crate) mod pages;
+mod changes;
 pub mod encoded;
 
 use roost_api::users::QueueQuery;

@@ -3,13 +3,13 @@
 //! A restore begins a new epoch, which reuses log indices and sequences. After a read barrier, a token that is still
 //! unknown or an index that is still ahead belongs to a lost epoch, and is not waited for.
 
-use roost_protocol::ErrorBody;
+use roost_protocol::{CompactString, ErrorBody};
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::planted::{self, Bug};
 use tokio::time::Instant;
 
 use super::Reads;
-use crate::convert::decode_resume_token;
+use crate::convert::{decode_resume_token, encode_resume_token};
 use crate::devices::resume::Numbers;
 use crate::errors::submit_error;
 
@@ -40,6 +40,14 @@ impl Reads {
         match decode_resume_token(mark) {
             Some(mark) => self.read_inline(|view| Ok(view.gave(mark))),
             None => Ok(false),
+        }
+    }
+
+    /// If `is_wanted`, the resume token that covers everything read so far.
+    pub(crate) fn mark_if(&self, is_wanted: bool) -> Result<Option<CompactString>, ErrorBody> {
+        match is_wanted {
+            true => self.read_inline(|view| Ok(view.mark().map(encode_resume_token))),
+            false => Ok(None),
         }
     }
 

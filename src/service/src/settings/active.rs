@@ -32,6 +32,8 @@ pub(crate) struct Active {
     /// The message filter, if one is set.
     pub filter: Option<filter::Settings>,
     pub(crate) revocations: Revocations,
+    /// The address at which people sign in.
+    pub(crate) sign_in_url: Option<String>,
 }
 
 /// This node's copy.
@@ -67,12 +69,14 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     let policies = stored(service, &crate::policies::metadata_key())?.unwrap_or_default();
     let filter = stored(service, &filter::Settings::metadata_key())?;
     let revocations = stored(service, &Revocations::metadata_key())?.unwrap_or_default();
+    let sign_in_url = crate::sign_in::stored_url(service)?;
     signers::load_keys(service)?;
     if filter != cached.filter {
         service.filter.reset();
     }
     let limits = Some(metering::limits_in(&policies)).filter(|it| *it != UserLimits::default());
-    let active = Arc::new(Active { version, applied, policies, limits, filter, revocations });
+    let active =
+        Arc::new(Active { version, applied, policies, limits, filter, revocations, sign_in_url });
     *cache.active.write() = Arc::clone(&active);
     if active.revocations != cached.revocations {
         service.hub.recheck_sessions();

@@ -14,13 +14,13 @@ use roost_storage::version;
 use tokio::time::sleep;
 
 use crate::convert::user_id;
-use crate::{Backend, Service};
+use crate::{Authenticated, Backend, Service};
 
 impl Service {
     /// Changes a user's access. Only an administrator also changes that of the administrator with this name.
     pub(crate) async fn change_access(
         &self,
-        by: &Backend,
+        by: &Authenticated,
         user: UserId,
         change: AccessChange,
     ) -> Result<Committed, ErrorBody> {
@@ -38,7 +38,7 @@ impl Service {
     /// Revokes the tokens that were issued until now; returns that time and the log index.
     pub(crate) async fn revoke(
         &self,
-        by: &Backend,
+        by: &Authenticated,
         user: UserId,
         device: Option<DeviceId>,
     ) -> Result<(u64, u64), ErrorBody> {

@@ -17,7 +17,7 @@ use roost_cluster::{Committed, SubmitError};
 use roost_outbound::Backoff;
 use roost_storage::command::{Command, Condition, Rejection, Reply};
 use roost_storage::feed::{FeedStatus, FullAnswer, Webhook, WebhookSettings};
-use roost_storage::limits::{MAX_ANSWERS, MAX_PAGE};
+use roost_storage::limits::MAX_ANSWERS;
 use roost_storage::model::{Extras, UserId, WebhookId};
 use roost_storage::store::Store;
 use serde_json::Value;
@@ -30,8 +30,8 @@ use super::receiver::{Options, Receiver};
 use crate::Service;
 use crate::bots::chain::Chains;
 use crate::bots::replies::{self, ParsedReplies};
-use crate::notifications::badges::Badges;
-use crate::notifications::{backlog, notify, push, senders};
+use crate::notifications::notify::{self, Notifying};
+use crate::notifications::{backlog, senders};
 use crate::outbound::WEBHOOK;
 use crate::requests::submit;
 use crate::settings::change::guarded;
@@ -40,8 +40,6 @@ pub(crate) use super::call::{Caller, new_secret};
 
 /// Maximum events per call.
 const BATCH: usize = 100;
-/// Maximum pages of the feed per step of a push webhook. Most events, such as read marks, cause no notification.
-const PUSH_PAGES: usize = 4;
 /// Maximum events per call to a bot: each may get several replies.
 const BOT_BATCH: usize = MAX_ANSWERS / 4;
 /// Successful calls before a reduced batch size doubles.
@@ -129,7 +127,7 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
             }
             Ok(Step::Nothing) => {
                 let poll = match lag(service.cluster.store(), &id, &hook) {
-                    Some(0) if task_state.badges.can_sleep(&service, IDLE_INTERVAL) => {
+                    Some(0) if task_state.push.badges.can_sleep(&service, IDLE_INTERVAL) => {
                         jobs::tick_or_sleep(POLL_INTERVAL)
                     }
                     _ => jobs::tick_after(POLL_INTERVAL),
@@ -177,7 +175,7 @@ enum Step {
 struct TaskState {
     /// The reduced batch size after a call was too large, and the successful calls since it changed.
     reduced_batch: Option<(u64, u32)>,
-    badges: Badges,
+    push: Notifying,
 }
 
 /// The webhook, if this node is to call it.
@@ -208,38 +206,22 @@ struct DeliveryStep<'a> {
 impl DeliveryStep<'_> {
     /// Makes the call that the log has as pending, or commits the next call's range.
     async fn execute(mut self) -> Result<Step, Failure> {
+        if notify::wants_only_notifications(self.to.settings) {
+            let has_more = self.task_state.push.step(&self.to, &self.source, self.hook).await?;
+            return Ok(if has_more { Step::Done } else { Step::Nothing });
+        }
         let Webhook { taken, next, .. } = *self.hook;
-        let is_push = notify::wants_only_notifications(self.to.settings);
-        let mut idle = Step::Nothing;
-        if is_push {
-            notify::update_badges(&self.to, &mut self.task_state.badges).await?;
-            if backlog::send_next(&self.to, &self.source, &mut self.task_state.badges).await? {
-                idle = Step::Done;
-            }
-        }
-        if next == taken {
-            return Ok(match self.batch_end(taken).await {
-                Some(next) if next > taken => self.commit_cursor(taken, next, Vec::new()).await,
-                _ => idle,
-            });
-        }
-        if !is_push {
+        if next > taken {
             return self.call().await;
         }
-        notify::notify(&self.to, &self.source, self.hook, &mut self.task_state.badges).await?;
-        Ok(self.advance(Vec::new()).await)
+        Ok(match self.batch_end(taken).await {
+            Some(next) if next > taken => self.commit_cursor(taken, next, Vec::new()).await,
+            _ => Step::Nothing,
+        })
     }
 
     /// The last event of the call that begins after this one.
     async fn batch_end(&self, after: u64) -> Option<u64> {
-        let service = self.to.service;
-        if notify::wants_only_notifications(self.to.settings) {
-            let now_ms = service.cluster.unix_ms();
-            let due = service.reads.view(move |view| {
-                (0..PUSH_PAGES).try_fold(after, |after, _| push::due(view, after, MAX_PAGE, now_ms))
-            });
-            return due.await.ok();
-        }
         // Without the means to shorten a call, a change of its kinds could make it too long.
         let filter = if self.to.supports_bot_replies() { self.filter() } else { Filter::default() };
         let end = self.read(after, u64::MAX, filter).await?.last;

@@ -221,6 +221,12 @@ impl Context {
                 })
                 .collect()
         };
+        let account = |json: &str| {
+            let text = serde_json::from_str::<String>(json).ok();
+            let is_hash =
+                |it: &String| it.len() == 32 && it.bytes().all(|it| it.is_ascii_hexdigit());
+            Ok(text.filter(is_hash).ok_or("is not 32 hexadecimal digits")?.to_ascii_lowercase())
+        };
         let mut it = build!(ImportRestrictions {
             suspended: f.or_default("suspended", flag),
             signed_out_at_ms: f.or_default("signed_out_at_ms", moment),
@@ -229,7 +235,8 @@ impl Context {
                 .optional("file_quota", whole)
                 .or_else(|| f.has_suspect_field(&["quota"]).then_some(0)),
             deleted_at_ms: f.or_default("deleted_at_ms", moment),
-            stand_in: f.or_default("stand_in", flag)
+            stand_in: f.or_default("stand_in", flag),
+            account: f.optional("account", account)
         });
         let may_stand_in = it.deleted_at_ms.is_some() && id.starts_with(STAND_IN_PREFIX);
         f.check(
@@ -238,8 +245,10 @@ impl Context {
             "needs `deleted_at_ms`, and an ID such as deleted-1",
         );
         it.stand_in &= may_stand_in;
-        it.suspended |= f.has_suspect_field(&["susp", "delet", "signed_out", "stand_in"]);
+        it.suspended |=
+            f.has_suspect_field(&["susp", "delet", "signed_out", "stand_in", "account"]);
         it.file_quota.take_if(|_| it.deleted_at_ms.is_some());
+        it.account.take_if(|_| it.deleted_at_ms.is_some());
         UserLine { user: build!(ImportUser { id, profile, restrictions: it }), picture }
     }
 

@@ -26,6 +26,7 @@ pub(crate) fn begin(tx: &mut Tx<'_>, skip: u64) -> Result<Reply, Refusal> {
     }
     metadata::forget_all(tx, keys::all_origins())?;
     metadata::forget_all(tx, keys::all_unsettled_batches())?;
+    crate::users::sign_in::end_invitations(tx)?;
     crate::files::backups::put_holds(tx, &Default::default())?;
     // A running round was planned for a disk of the old cluster.
     let version = tx.eviction()?.version;

@@ -73,6 +73,7 @@ pub(super) fn imports(vectors: &mut Vectors) {
         ("FileQuota", restrict(Restriction::FileQuota(7))),
         ("Deletion", restrict(Restriction::Deletion { at_ms: 7 })),
         ("StandIn", restrict(Restriction::StandIn { at_ms: 7 })),
+        ("Binding", restrict(Restriction::Binding(7))),
     ] {
         vectors.add(&format!("Import::{name}"), &import);
     }

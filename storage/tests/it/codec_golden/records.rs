@@ -124,3 +124,9 @@ pub(super) fn grounds() -> Condition {
 pub(super) fn erase_reactions() -> Command {
     Command::EraseReactions { messages: vec![(group(), 7)], completes_index: true }
 }
+
+pub(super) fn sign_in() -> Command {
+    let change =
+        roost_storage::users::SignInChange::Invitations { old: None, new: Some("{}".into()) };
+    Command::SignIn { user: user("bob"), change }
+}

@@ -188,6 +188,13 @@ fn compare_access(store: &Store, model: &Model, who: &UserId) {
     let own = store.view(|view| Ok((view.revocations(who)?, view.user_limits(who)?))).unwrap();
     let revocations = expected.revocations.get(who).copied().unwrap_or(0);
     assert_eq!(own, (revocations, expected.limits.get(who).cloned()), "records of {who}");
+    let sign_ins = store.view(|view| Ok((view.binding(who)?, view.invitations(who)?))).unwrap();
+    let (bindings, invitations) = (&model.sign_ins.bindings, &model.sign_ins.invitations);
+    assert_eq!(sign_ins, (bindings.get(who).copied(), invitations.get(who).cloned()), "{who}");
+    for account in 0..roost_generator::ACCOUNTS.into() {
+        let is_bound = store.view(|view| view.bound_user(account)).unwrap().as_ref() == Some(who);
+        assert_eq!(is_bound, bindings.get(who) == Some(&account), "account {account} of {who}");
+    }
     let signed_out = expected.signed_out.keys().filter(|(user, _)| user == who);
     let registered = model.devices(who).into_iter().map(|(device, ..)| device);
     for device in registered.chain(signed_out.map(|(_, device)| device.clone())) {

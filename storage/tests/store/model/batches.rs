@@ -80,6 +80,7 @@ impl Model {
         self.batches.ok_if_supported()?;
         self.batches.cached_outcomes.clear();
         self.lifecycle.holds.clear();
+        self.sign_ins.invitations.clear();
         self.skipped_ids += skip.min(MAX_SKIPPED_IDS);
         self.reports.made += skip.min(MAX_SKIPPED_IDS);
         self.evict(self.eviction().version, EvictStep::Recovered)

@@ -289,6 +289,8 @@ impl Model {
         self.report_profile(user, None);
         self.directory.seen_ms.remove(user);
         self.access_state.limits.remove(user);
+        self.sign_ins.bindings.remove(user);
+        self.sign_ins.invitations.remove(user);
         self.remove_metadata(&[MetadataKey::User(user.clone()), MetadataKey::Queue(user.clone())]);
         (None, 0)
     }

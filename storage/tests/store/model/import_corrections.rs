@@ -170,6 +170,9 @@ impl Model {
     }
 
     fn restrict(&mut self, user: UserId, restriction: Restriction) -> Outcome {
+        if matches!(restriction, Restriction::Binding(_)) && !self.access_state.has_admins {
+            return Err(super::unsupported_version());
+        }
         let fact = (user.clone(), discriminant(&restriction));
         if self.check_exist([&user]).is_err() || self.corrections.restrictions.contains(&fact) {
             return Ok(Reply::Done);
@@ -178,6 +181,11 @@ impl Model {
             Restriction::Suspension => self.suspend(&user, true)?,
             Restriction::FileQuota(bytes) => {
                 self.file_command(FileCommand::SetQuota { user, quota: Some(bytes) })?
+            }
+            Restriction::Binding(account) => {
+                let bind = roost_storage::users::SignInChange::Bind(account);
+                require_valid(self.sign_in(user, bind).is_ok())?;
+                Reply::Done
             }
             Restriction::SignOut { device, at_ms } => {
                 let all = self.access_state.access.get(&user).and_then(|it| it.signed_out_ms);

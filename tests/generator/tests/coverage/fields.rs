@@ -324,6 +324,9 @@ impl Seen {
                 self.size("messages", messages.len(), max);
                 self.flag("completes_index", *completes_index);
             }
+            Command::SignIn { user: _, change } => {
+                self.flag("binds", matches!(change, roost_storage::users::SignInChange::Bind(_)));
+            }
             Command::SetLimits { user: _, limits } => self.flag("has limits", limits.is_some()),
             Command::Suspend { user, on } => {
                 self.user("user", user);

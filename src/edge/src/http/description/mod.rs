@@ -26,11 +26,12 @@ const OVERVIEW: &str = "Any node takes any request, and forwards what must reach
     same request may succeed later. Unknown fields and parameters, such as misspelt ones, are ignored, and the response \
     names them in `warnings`. Clients use the protocol on `/v1/ws` or QUIC instead.";
 
-const TAGS: [(&str, &str); 14] = [
+const TAGS: [(&str, &str); 15] = [
     ("node", "Health and description of this node"),
     ("clients", "The client protocol"),
     ("tokens", "Tokens"),
     ("pages", "Browsers: links that sign in"),
+    ("sign-in", "People: providers, invitations, own devices"),
     ("conversations", "Conversations, members, messages"),
     ("users", "Queues and devices"),
     ("files", "Uploads and downloads"),
@@ -220,7 +221,7 @@ fn path_parameters(path: &str) -> Vec<Parameter> {
         let name = part.strip_prefix('{')?.strip_suffix('}')?;
         let (description, schema) = match collection {
             "conversations" | "imports" => ("The conversation", id()),
-            "users" | "members" | "banned" => ("The user", id()),
+            "users" | "members" | "banned" | "invitations" | "bindings" => ("The user", id()),
             "devices" => ("The device", id()),
             "webhooks" => ("The webhook", id()),
             "messages" => ("The message's sequence in the conversation", Seq::schema()),

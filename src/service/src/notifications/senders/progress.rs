@@ -9,27 +9,11 @@ use roost_storage::model::UserId;
 use serde::{Deserialize, Serialize};
 
 use super::queue::{Queue, Subject};
+use crate::notifications::grace::Grace;
+use crate::notifications::scan::ScanPosition;
 
 /// Bytes of the record reserved for its two positions.
 const POSITIONS_BYTES: usize = 512;
-
-/// A resume position: a feed event, and the last notified member of its conversation.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct ScanPosition {
-    pub(super) seq: u64,
-    pub(super) after: Option<UserId>,
-}
-
-impl ScanPosition {
-    pub(super) fn at(seq: u64) -> Self {
-        Self { seq, after: None }
-    }
-
-    /// The position after a scan that stopped at this member, or finished the event.
-    pub(super) fn then(&self, member: Option<UserId>) -> Self {
-        Self { seq: self.seq + u64::from(member.is_none()), after: member }
-    }
-}
 
 /// A sender's progress, stored as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,12 +33,17 @@ impl Progress {
         Self { small: next.clone(), large: next, unfinished: Vec::new() }
     }
 
-    /// For a sender that has read up to these positions, and has this queue.
-    pub(super) fn of(small: ScanPosition, large: ScanPosition, queue: &Queue) -> Self {
-        let jobs = queue.jobs().filter_map(|((user, _), job)| match &job.subject {
-            Subject::Message { position, is_large } => Some((position, user, *is_large)),
+    /// For a sender that has read up to these positions, and has these notifications left.
+    pub(super) fn of(
+        (small, large): (ScanPosition, ScanPosition),
+        queue: &Queue,
+        grace: &Grace,
+    ) -> Self {
+        let queued = queue.jobs().filter_map(|((user, _), job)| match &job.subject {
+            Subject::Message(origin) => Some((user, origin)),
             Subject::Badge(_) => None,
         });
+        let jobs = queued.chain(grace.held()).map(|(user, it)| (&it.position, user, it.is_large));
         let mut jobs: Vec<_> = jobs.collect();
         jobs.sort_unstable();
         jobs.dedup();
@@ -92,6 +81,7 @@ impl Progress {
 mod tests {
     use super::super::queue::Job;
     use super::*;
+    use crate::notifications::scan::Origin;
 
     #[test]
     fn every_unfinished_notification_is_named_or_read_again() {
@@ -102,24 +92,39 @@ mod tests {
             for n in 0..count {
                 let position =
                     ScanPosition { seq: 10 + n / 7, after: (n % 2 == 0).then(|| user(64)) };
-                let subject = Subject::Message { position, is_large: n % 3 == 0 };
+                let subject = Subject::Message(Origin { position, is_large: n % 3 == 0 });
                 queue.push(
                     (user(n), "d".parse().unwrap()),
                     Job { conversation: "g".parse().unwrap(), at_ms: 0, subject },
                 );
             }
-            let progress = Progress::of(ScanPosition::at(900), ScanPosition::at(800), &queue);
+            let progress = Progress::of(
+                (ScanPosition::at(900), ScanPosition::at(800)),
+                &queue,
+                &Grace::default(),
+            );
             assert!(serde_json::to_vec(&progress).unwrap().len() <= MAX_NOTE_BYTES);
             assert_eq!(progress.position(), if count == 0 { 799 } else { 9 });
             assert_eq!(progress.small.seq == 900, count < 3_000);
             for ((user, _), job) in queue.jobs() {
-                let Subject::Message { position, is_large } = &job.subject else { unreachable!() };
+                let Subject::Message(Origin { position, is_large }) = &job.subject else {
+                    unreachable!()
+                };
                 let lane = if *is_large { &progress.large } else { &progress.small };
                 assert!(
                     position >= lane || progress.unfinished.contains(&(position.seq, user.clone()))
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_held_notification_is_unfinished() {
+        let (mut grace, ann) = (Grace::default(), UserId::new("ann").unwrap());
+        grace.hold(ann.clone(), Origin { position: ScanPosition::at(7), is_large: false }, 5_000);
+        let read = (ScanPosition::at(9), ScanPosition::at(9));
+        let progress = Progress::of(read, &Queue::default(), &grace);
+        assert_eq!((progress.position(), progress.unfinished), (6, vec![(7, ann)]));
     }
 
     #[test]

@@ -11,8 +11,8 @@ use roost_storage::model::{ConversationId, DeviceId, UserId};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::progress::ScanPosition;
 use crate::limits::{MAX_PUSH_AGE_MS, MAX_PUSH_RETRIES};
+use crate::notifications::scan::Origin;
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(2 * 60));
 /// Maximum queued notifications per device and conversation.
@@ -38,7 +38,7 @@ pub(super) struct Job {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Subject {
     /// A message, with where the feed was read to find it.
-    Message { position: ScanPosition, is_large: bool },
+    Message(Origin),
     /// An update of the badge, as a webhook's event.
     Badge(Value),
 }
@@ -51,11 +51,7 @@ impl Job {
 
     /// The feed's event, for a message.
     pub(super) fn seq(&self) -> Option<u64> {
-        if let Subject::Message { position, .. } = &self.subject {
-            Some(position.seq)
-        } else {
-            None
-        }
+        if let Subject::Message(origin) = &self.subject { Some(origin.position.seq) } else { None }
     }
 }
 
@@ -261,6 +257,7 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::notifications::scan::ScanPosition;
 
     const LONG: Duration = Duration::from_secs(120);
 
@@ -269,7 +266,7 @@ mod tests {
     }
 
     fn job(seq: u64, at_ms: u64) -> Job {
-        let subject = Subject::Message { position: ScanPosition::at(seq), is_large: false };
+        let subject = Subject::Message(Origin { position: ScanPosition::at(seq), is_large: false });
         Job { conversation: "g".parse().unwrap(), at_ms, subject }
     }
 

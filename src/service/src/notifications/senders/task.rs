@@ -6,18 +6,16 @@ use std::time::Duration;
 
 use roost_cluster::jobs;
 use roost_protocol::ErrorBody;
-use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::feed::Webhook;
-use roost_storage::model::{UserId, WebhookId};
-use roost_storage::store::{MetadataKey, View};
-use serde_json::Value;
+use roost_storage::model::WebhookId;
+use roost_storage::store::MetadataKey;
 use tokio::task::{Id, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::attempt;
 use super::notification::Notification;
-use super::progress::{Progress, ScanPosition};
+use super::progress::Progress;
 use super::queue::{Job, Queue, Recipient, Subject};
 use super::settings::Settings;
 use super::transport::{Failure, Transport};
@@ -25,7 +23,9 @@ use crate::Service;
 use crate::errors::{bad_request, submit_error};
 use crate::limits::{MAX_PUSH_AGE_MS, MAX_PUSH_RETRIES};
 use crate::notifications::badges::{self, Badges};
-use crate::notifications::push::{self, Notice, Notices, PushToken, RECONNECT_GRACE, Style};
+use crate::notifications::grace::Grace;
+use crate::notifications::push::{Notice, PushToken, RECONNECT_GRACE, Style};
+use crate::notifications::scan::{Origin, ScanPosition, Scanned, Scanner};
 use crate::outbound::PUSH;
 use crate::settings::{self, active};
 use crate::webhooks::batch::Source;
@@ -43,8 +43,6 @@ const SLOW_REQUEST: Duration = Duration::from_millis(500);
 const INITIAL_CONCURRENCY: usize = 8;
 /// Reading the feed pauses when this many devices are ready: for small conversations, and for large ones.
 const MAX_READY_DEVICES: (usize, usize) = (2_000, 500);
-/// Maximum store scans per read, which also stops at this many notifications.
-const MAX_SCANS: usize = 200;
 
 /// Runs a sender until the task is aborted.
 pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, settings: Settings) {
@@ -66,6 +64,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         read: Progress::after(0),
         last_large: 0,
         saved: None,
+        grace: Grace::default(),
         queue: Queue::default(),
         badges: Badges::default(),
         requests: JoinSet::new(),
@@ -101,12 +100,13 @@ struct Task<'a> {
     id: &'a WebhookId,
     settings: &'a Settings,
     transport: Arc<Transport>,
-    /// The feed read position. Unfinished notifications are in the queue.
+    /// The feed read position. Unfinished notifications are held or queued.
     read: Progress,
     /// No event of a large conversation lies between this one and `read.small`.
     last_large: u64,
     /// The progress as last read or written.
     saved: Option<Progress>,
+    grace: Grace,
     queue: Queue,
     badges: Badges,
     requests: JoinSet<Result<(), Failure>>,
@@ -114,66 +114,6 @@ struct Task<'a> {
     in_flight: HashMap<Id, (Recipient, Instant)>,
     /// The requests that have ended since there was nothing to send.
     completed: usize,
-}
-
-/// The context for store reads.
-#[derive(Clone)]
-struct Reader {
-    source: Source,
-    style: Style,
-    name: String,
-    now_ms: u64,
-}
-
-impl Reader {
-    fn is_ours(&self, event: &Value) -> bool {
-        event["service"] == self.name
-    }
-
-    /// A user's notifications of an event, as far as they are still wanted.
-    fn reread(&self, view: &View<'_>, seq: u64, user: &UserId) -> Result<Vec<Notice>, Fault> {
-        let mut found =
-            push::notices_for_user(view, &self.source, seq, user, self.style, self.now_ms)?;
-        found.retain(|notice| self.is_ours(&notice.event));
-        Ok(found)
-    }
-
-    /// Scans some events from `position` up to `last`; returns each scan's result, and where to resume.
-    fn read(
-        &self,
-        view: &View<'_>,
-        mut position: ScanPosition,
-        last: u64,
-        is_large: bool,
-    ) -> Result<(Vec<(ScanPosition, Notices)>, ScanPosition), Fault> {
-        let style = if is_large { self.style } else { self.style.without_large() };
-        let (mut batches, mut work) = (Vec::new(), 0);
-        while position.seq <= last && work < MAX_SCANS {
-            work += 1;
-            if is_large {
-                match push::next_large(view, position.seq..=last, self.now_ms)? {
-                    Ok(seq) => position = position.max(ScanPosition::at(seq)),
-                    Err(scanned) => {
-                        position = ScanPosition::at(scanned.min(last) + 1);
-                        continue;
-                    }
-                }
-            }
-            let mut notices = push::notices_for_event(
-                view,
-                &self.source,
-                position.seq,
-                position.after.as_ref(),
-                style,
-                self.now_ms,
-            )?;
-            work += notices.found.len() + if notices.next.is_some() { MAX_SCANS / 8 } else { 0 };
-            notices.found.retain(|notice| self.is_ours(&notice.event));
-            let next = position.then(notices.next.take());
-            batches.push((std::mem::replace(&mut position, next), notices));
-        }
-        Ok((batches, position))
-    }
 }
 
 impl Task<'_> {
@@ -199,18 +139,19 @@ impl Task<'_> {
     fn has_nothing_to_do(&self) -> bool {
         let lag = |hook| delivery::lag(self.service.cluster.store(), self.id, &hook);
         self.service.jobs.is_idle()
+            && self.grace.is_empty()
             && self.queue.len() == 0
             && self.requests.is_empty()
             && self.badges.can_sleep(self.service, delivery::IDLE_INTERVAL)
             && self.hook().is_ok_and(|it| lag(it) == Some(0))
     }
 
-    fn reader(&self) -> Result<Reader, ErrorBody> {
+    fn scanner(&self) -> Result<Scanner, ErrorBody> {
         let Settings { preview, context, .. } = *self.settings;
-        Ok(Reader {
+        Ok(Scanner {
             source: Source::Feed(self.service.cluster.store().feed()),
             style: Style::showing(preview, context, &active::load(self.service)?.policies, true),
-            name: self.name.to_owned(),
+            sender: Some(self.name.to_owned()),
             now_ms: self.service.cluster.unix_ms(),
         })
     }
@@ -225,24 +166,26 @@ impl Task<'_> {
             self.saved.clone().map_or_else(|| Progress::after(position), |it| it.since(position));
         self.last_large = self.read.small.seq - 1;
         for (seq, user) in std::mem::take(&mut self.read.unfinished) {
-            let reader = self.reader()?;
-            let found =
-                self.service.reads.view(move |view| reader.reread(view, seq, &user)).await?;
-            // Without space in the record, both kinds of conversations would be read again from here.
-            let is_large = found.first().is_some_and(|notice| {
-                self.service.reads.read_inline(|view| Ok(view.has_stream(&notice.conversation)))
-                    == Ok(true)
+            let scanner = self.scanner()?;
+            let read = self.service.reads.view(move |view| {
+                let found = scanner.reread(view, seq, &user)?.into_iter().map(|notice| {
+                    // Without space in the record, both kinds of conversations would be read again from here.
+                    let is_large = view.has_stream(&notice.conversation);
+                    (Origin { position: ScanPosition::at(seq), is_large }, notice)
+                });
+                Ok(found.collect())
             });
-            self.enqueue(found, &ScanPosition::at(seq), is_large);
+            let ready = self.grace.admit(self.service, read.await?).await;
+            self.enqueue(ready);
         }
         Ok(())
     }
 
-    fn enqueue(&mut self, notices: Vec<Notice>, position: &ScanPosition, is_large: bool) {
+    fn enqueue(&mut self, notices: Vec<(Origin, Notice)>) {
         let now_ms = self.service.cluster.unix_ms();
-        for Notice { user, device, conversation, event, .. } in notices {
+        for (origin, Notice { user, device, conversation, event, .. }) in notices {
             let at_ms = event["at_ms"].as_u64().unwrap_or(now_ms);
-            let subject = Subject::Message { position: position.clone(), is_large };
+            let subject = Subject::Message(origin);
             if now_ms.saturating_sub(at_ms) > MAX_PUSH_AGE_MS {
                 self.dropped(1, "a notification was older than an hour");
                 continue;
@@ -261,48 +204,39 @@ impl Task<'_> {
         if self.queue.len() > 10 * MAX_PUSH_RETRIES {
             return Ok(false);
         }
+        let (scanner, reads) = (self.scanner()?, &self.service.reads);
+        let due = self.grace.take_due(self.service, scanner.clone(), scanner.now_ms).await?;
+        self.enqueue(due);
+        let has_more_due = self.grace.next_due_ms().is_some_and(|ms| ms <= scanner.now_ms);
+        if self.grace.is_full() {
+            return Ok(has_more_due);
+        }
         if self.queue.ready() < MAX_READY_DEVICES.0 {
-            let (reader, position) = (self.reader()?, self.read.small.clone());
-            let read = self.service.reads.view(move |view| {
-                // The feed may have been trimmed while the sender was paused.
-                let position =
-                    position.max(ScanPosition::at(view.queue_bounds(&UserId::feed())?.head));
-                let last = push::due(view, position.seq - 1, MAX_SCANS, reader.now_ms)?;
-                reader.read(view, position, last, false)
-            });
-            let (notices, next) = read.await?;
-            self.read.small = next;
-            self.enqueue_notices(notices, false);
+            let (scanner, from) = (scanner.clone(), self.read.small.clone());
+            let scanned = reads.view(move |view| scanner.small(view, from)).await?;
+            self.read.small = self.take(scanned).await;
         }
         if self.read.large.seq <= self.last_large && self.queue.ready() < MAX_READY_DEVICES.1 {
-            let (reader, position, last) =
-                (self.reader()?, self.read.large.clone(), self.last_large);
-            let (notices, next) = self
-                .service
-                .reads
-                .view(move |view| reader.read(view, position, last, true))
-                .await?;
-            self.read.large = next;
-            self.enqueue_notices(notices, true);
+            let (from, last) = (self.read.large.clone(), self.last_large);
+            let scanned = reads.view(move |view| scanner.large(view, from, last)).await?;
+            self.read.large = self.take(scanned).await;
         }
         if self.read.large.seq > self.last_large {
             self.read.large = self.read.large.clone().max(ScanPosition::at(self.read.small.seq));
         }
-        Ok(self.read != before)
+        Ok(self.read != before || has_more_due)
     }
 
-    fn enqueue_notices(&mut self, notices: Vec<(ScanPosition, Notices)>, is_large: bool) {
-        for (position, Notices { found, badge_checks, is_large: was_skipped, .. }) in notices {
-            if was_skipped {
-                self.last_large = position.seq;
-            }
-            self.enqueue(found, &position, is_large);
-            if self.has_badges() {
-                badge_checks
-                    .into_iter()
-                    .for_each(|(user, at_ms)| self.badges.check_after(user, at_ms));
-            }
+    /// Holds or queues what a read has found, and returns where to resume.
+    async fn take(&mut self, scanned: Scanned) -> ScanPosition {
+        let Scanned { notices, badge_checks, skipped, next } = scanned;
+        self.last_large = skipped.last().copied().unwrap_or(self.last_large);
+        let ready = self.grace.admit(self.service, notices).await;
+        self.enqueue(ready);
+        if self.has_badges() {
+            badge_checks.into_iter().for_each(|(user, at_ms)| self.badges.check_after(user, at_ms));
         }
+        next
     }
 
     async fn update_badges(&mut self) -> Result<(), ErrorBody> {
@@ -370,14 +304,14 @@ impl Task<'_> {
         &self,
         jobs: Vec<(Recipient, Job)>,
     ) -> Result<HashMap<Recipient, (String, Notification)>, ErrorBody> {
-        let (reader, policy) = (self.reader()?, active::load(self.service)?.policies.push_tokens);
-        let now_ms = reader.now_ms;
+        let (scanner, policy) = (self.scanner()?, active::load(self.service)?.policies.push_tokens);
+        let now_ms = scanner.now_ms;
         let read = self.service.reads.view(move |view| {
             let (mut notices, mut updates) = (Vec::new(), Vec::new());
             for ((user, device), job) in jobs {
                 match job.subject {
-                    Subject::Message { position, .. } => {
-                        let found = reader.reread(view, position.seq, &user)?;
+                    Subject::Message(origin) => {
+                        let found = scanner.reread(view, origin.position.seq, &user)?;
                         notices.extend(found.into_iter().find(|notice| notice.device == device));
                     }
                     Subject::Badge(mut event) => {
@@ -387,7 +321,7 @@ impl Task<'_> {
                             continue;
                         };
                         let token = PushToken::read(view, policy, (&user, &device), &record)?;
-                        if reader.is_ours(&event)
+                        if event["service"].as_str() == scanner.sender.as_deref()
                             && token.is_some_and(|it| event["token"] == it.token.as_str())
                         {
                             event["badge"] = view.unread_in_all(&user, now_ms)?.into();
@@ -457,7 +391,8 @@ impl Task<'_> {
             self.dropped(count, why);
         }
         self.service.metrics.outbound.waiting(self.name).set(self.queue.len() as u64);
-        let progress = Progress::of(self.read.small.clone(), self.read.large.clone(), &self.queue);
+        let read = (self.read.small.clone(), self.read.large.clone());
+        let progress = Progress::of(read, &self.queue, &self.grace);
         let (position, hook) = (progress.position(), self.hook()?);
         // No request is started meanwhile.
         let (service, is_deferred) = (self.service, self.queue.ready() == 0);

@@ -108,6 +108,8 @@ public data class HistoryPage internal constructor(
     val messages: List<Message>,
     /** Whether there are more in the request's direction. */
     val more: Boolean,
+    /** On request: the resume token that covers this response, for the `cache_mark` of `connect`. */
+    val mark: String?,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -115,6 +117,7 @@ public data class HistoryPage internal constructor(
         public fun fromJson(json: JSONObject): HistoryPage = HistoryPage(
             (json.get("messages") as JSONArray).elements().map { Message.fromJson(it as JSONObject) },
             json.get("more") as Boolean,
+            json.value("mark")?.let { it as String },
         )
     }
 }
@@ -459,6 +462,8 @@ public data class ConversationsPage internal constructor(
     val more: Boolean,
     /** The next page's `after`; null on the last page. */
     val next: String?,
+    /** On request: the resume token that covers this response, for the `cache_mark` of `connect`. */
+    val mark: String?,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -467,6 +472,7 @@ public data class ConversationsPage internal constructor(
             (json.get("conversations") as JSONArray).elements().map { Conversation.fromJson(it as JSONObject) },
             json.get("more") as Boolean,
             json.value("next")?.let { it as String },
+            json.value("mark")?.let { it as String },
         )
     }
 }

@@ -1,0 +1,274 @@
+//! Sign-in for people, through an OpenID Connect provider or an invitation.
+
+use roost_protocol::current::DeviceKind;
+use roost_protocol::schema::{Id, PageLimit};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::PathTemplate;
+use crate::pages::WebPage;
+
+pub const SIGN_IN_PATH: &str = "/v1/sign-in";
+pub const START_PATH: &str = "/v1/sign-in/start";
+pub const RENEWAL_PATH: &str = "/v1/sign-in/renewal";
+pub const OWN_DEVICES_PATH: &str = "/v1/sign-in/devices";
+pub const OWN_DEVICE_PATH: PathTemplate<1> = PathTemplate::new("/v1/sign-in/devices/{device}");
+pub const SETTINGS_PATH: &str = "/v1/sign-in/settings";
+pub const INVITATIONS_PATH: &str = "/v1/sign-in/invitations";
+pub const USER_INVITATIONS_PATH: PathTemplate<1> =
+    PathTemplate::new("/v1/sign-in/invitations/{user}");
+pub const BINDING_PATH: PathTemplate<1> = PathTemplate::new("/v1/sign-in/bindings/{user}");
+pub const PEOPLE_PATH: &str = "/v1/people";
+
+/// How people sign in.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SignInSettings {
+    /// The address at which people reach Roost, without a path.
+    #[schema(examples("https://chat.example.org"))]
+    pub url: String,
+    /// The keys of groups that each person enters once. A missing one is created.
+    #[serde(default)]
+    pub join: Vec<String>,
+    /// The OpenID Connect provider. Without one, people need invitations.
+    pub provider: Option<SignInProvider>,
+}
+
+/// An OpenID Connect provider, and whom it admits.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SignInProvider {
+    /// Its `issuer`.
+    pub issuer: String,
+    /// Roost's client ID there.
+    pub client_id: String,
+    /// The client secret, unless the client is public. It is never returned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_secret: Option<String>,
+    /// The provider's groups whose members may chat. `*` stands for every account.
+    pub users: Vec<String>,
+    /// The provider's groups whose members may open the console.
+    #[serde(default)]
+    pub admins: Vec<String>,
+    /// The scopes to request. By default `openid`, `profile`, and `groups` if the provider lists it.
+    #[serde(default)]
+    pub scopes: Vec<String>,
+    /// The claim that lists an account's groups; `groups` by default. A dot leads into an object.
+    pub groups_claim: Option<String>,
+    /// The claim that gives a new account's user ID, which may then be that of an existing user. Without it, the ID is `sub`.
+    pub user_claim: Option<String>,
+    /// How long a sign-in to the chat lasts, in seconds: 12 hours by default, and at most 30 days.
+    pub session_s: Option<u64>,
+}
+
+/// The settings in force.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SignInStatus {
+    /// The settings, with their defaults.
+    pub settings: SignInSettings,
+    /// The redirect addresses to register at the provider.
+    pub redirect_urls: Vec<String>,
+    /// What the administrator should know or change.
+    pub advice: Vec<String>,
+}
+
+/// What a page needs before anybody has signed in.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SignInOptions {
+    /// The configured address. A sign-in at the provider must start there.
+    #[schema(required)]
+    pub url: Option<String>,
+    /// The pages that the provider signs people in to.
+    pub provider_pages: Vec<WebPage>,
+    /// The nodes' client addresses, starting with the one that was asked.
+    pub nodes: Vec<String>,
+    /// The name of a Web Push sender, if there is one.
+    #[schema(required)]
+    pub web_push: Option<String>,
+}
+
+/// A sign-in to start.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct NewSignIn {
+    /// The page to which the provider returns.
+    #[serde(default)]
+    #[schema(default = "chat")]
+    pub page: WebPage,
+    /// Whether the provider is to ask for credentials although it knows the browser, as after a sign-out.
+    #[serde(default)]
+    #[schema(default = false)]
+    pub reauthenticate: bool,
+}
+
+/// A sign-in that has started. The page keeps `state` and `verifier` in its tab.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StartedSignIn {
+    /// The provider's address to open.
+    pub url: String,
+    /// The provider returns this with its code. The page refuses any other.
+    pub state: String,
+    /// Completes the sign-in, with the code.
+    pub verifier: String,
+}
+
+/// A provider's `code` with its `verifier`, or an `invitation`.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SignInProof {
+    /// The page that signs in. An invitation only opens the chat.
+    #[serde(default)]
+    #[schema(default = "chat")]
+    pub page: WebPage,
+    /// For the chat: the device that the token is bound to.
+    #[schema(value_type = Option<Id>)]
+    pub device: Option<String>,
+    /// The provider's authorization code.
+    pub code: Option<String>,
+    /// From the start of the sign-in.
+    pub verifier: Option<String>,
+    /// The `iss` that the provider returned with the code, if any.
+    pub issuer: Option<String>,
+    /// The secret of an invitation: what follows `#invitation=` in its link.
+    pub invitation: Option<String>,
+    /// A random text. With the same one, an invitation can be repeated for a minute, in case the response was lost.
+    pub attempt: Option<String>,
+}
+
+/// A person who has signed in.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SignedIn {
+    /// The user.
+    #[schema(value_type = Id)]
+    pub user: String,
+    /// The token.
+    pub token: String,
+    /// When it ends, in milliseconds since the Unix epoch.
+    pub expires_at_ms: u64,
+    /// Whether it can be renewed until then.
+    pub renewable: bool,
+}
+
+/// People to invite: `people`, or `csv_base64`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct NewInvitations {
+    /// The people.
+    #[serde(default)]
+    pub people: Vec<Invitee>,
+    /// A CSV file whose first line names the columns `id` and `name`, in Base64.
+    pub csv_base64: Option<String>,
+    /// Whether these may be users who exist. An invitation gives access to all that its user has.
+    #[serde(default)]
+    #[schema(default = false)]
+    pub existing: bool,
+    /// Whether each invitation comes with a QR code.
+    #[serde(default)]
+    #[schema(default = false)]
+    pub qr: bool,
+}
+
+/// A person to invite.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Invitee {
+    /// The user ID.
+    #[schema(value_type = Id)]
+    pub user: String,
+    /// The name to show; by default the user's present one, or else the ID.
+    pub name: Option<String>,
+}
+
+/// Invitations, in the order of the request.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Invitations {
+    /// The invitations.
+    pub invitations: Vec<Invitation>,
+    /// What the administrator should know or change.
+    pub advice: Vec<String>,
+}
+
+/// A link that signs one device in, once.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+#[schema(as = PersonInvitation)]
+pub struct Invitation {
+    /// The user.
+    #[schema(value_type = Id)]
+    pub user: String,
+    /// The user's name.
+    pub name: String,
+    /// The link. The part after its `#` is the secret.
+    pub url: String,
+    /// On request: the link as a QR code, an SVG image.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub qr: Option<String>,
+    /// When it ends, in milliseconds since the Unix epoch.
+    pub expires_at_ms: u64,
+}
+
+/// The caller's devices.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct OwnDevices {
+    /// The devices, by ID.
+    pub devices: Vec<OwnDevice>,
+}
+
+/// One of the caller's devices.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct OwnDevice {
+    /// Its ID.
+    #[schema(value_type = Id)]
+    pub id: String,
+    pub kind: DeviceKind,
+    /// When it first connected, in milliseconds since the Unix epoch.
+    pub registered_at_ms: u64,
+    /// When it was last used, to within a day, in milliseconds since the Unix epoch.
+    pub used_at_ms: u64,
+}
+
+/// A search for people.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[non_exhaustive]
+pub struct PeopleQuery {
+    /// The beginning of a name, or of one of its words. Without it, all are listed.
+    pub name: Option<String>,
+    /// The previous page's `next`.
+    pub after: Option<String>,
+    /// Maximum page size.
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+}
+
+/// A page of people, by name. It may be short or empty, and still have a `next`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct People {
+    /// The people.
+    pub people: Vec<Person>,
+    /// The next page's `after`; null on the last page.
+    #[schema(required)]
+    pub next: Option<String>,
+}
+
+/// A user with a name.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Person {
+    /// The user ID.
+    #[schema(value_type = Id)]
+    pub user: String,
+    /// The profile's name.
+    pub name: String,
+    /// The profile's picture.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub picture: Option<String>,
+}

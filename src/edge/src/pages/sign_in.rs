@@ -1,0 +1,190 @@
+//! Routes that sign people in, and those that the chat page needs afterwards.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::{Extension, Json};
+use roost_api::pages::WebPage;
+use roost_api::sign_in::{
+    BINDING_PATH, INVITATIONS_PATH, Invitation, Invitations, NewInvitations, NewSignIn,
+    OWN_DEVICE_PATH, OWN_DEVICES_PATH, PEOPLE_PATH, RENEWAL_PATH, SETTINGS_PATH, SIGN_IN_PATH,
+    START_PATH, SignInOptions, SignInProof, SignedIn, StartedSignIn, USER_INVITATIONS_PATH,
+};
+use roost_config::auth::Rights;
+use roost_service::sign_in::Visitor;
+use roost_service::{Admin, Authenticated};
+
+use super::links::{address_for_phone, nodes, qr_code};
+use crate::Context;
+use crate::bounds::slot_pool::Origin;
+use crate::http::audit::{Audit, ClientAddress, SharedDetails};
+use crate::http::bind::bind;
+use crate::http::route::{Route, delete, get, group, post, put};
+use crate::http::{ApiError, By, JsonBody, NoBody};
+use crate::listeners::origin;
+
+pub(crate) fn routes() -> Vec<Route> {
+    let routes = vec![
+        get(SIGN_IN_PATH, "readSignInOptions", options)
+            .summary("Read how people can sign in")
+            .ok(200, "The options")
+            .errors(&[429, 503]),
+        post(START_PATH, "startSignIn", start)
+            .audit(Audit::Never)
+            .summary("Start a sign-in at the provider")
+            .ok(200, "Where to go, and what to keep")
+            .errors(&[404, 429, 503]),
+        post(SIGN_IN_PATH, "signIn", sign_in)
+            .summary("Exchange a provider's code or an invitation for a token")
+            .details("An error's `message` is meant for the person, and the node's log has the cause.")
+            .ok(200, "The user and the token")
+            .errors(&[401, 403, 404, 429, 503]),
+        post(RENEWAL_PATH, "renewSignIn", bind!(renew_sign_in(&by)))
+            .audit(Audit::Never)
+            .summary("Renew the token of an invited device")
+            .ok(200, "The token"),
+        get(OWN_DEVICES_PATH, "listOwnDevices", bind!(own_devices(&by)))
+            .summary("List the devices of the person who has signed in")
+            .ok(200, "The devices"),
+        post(OWN_DEVICES_PATH, "inviteOwnDevice", invite_own_device)
+            .audit(Audit::Never)
+            .summary("Create a link that signs a further device of the same person in")
+            .ok(201, "The link, with its QR code"),
+        delete(OWN_DEVICE_PATH, "signOutOwnDevice", bind!(sign_out_own_device(&by, &path)))
+            .audit(Audit::Never)
+            .summary("Sign out a device of the person who has signed in")
+            .ok(200, "It is signed out"),
+        get(PEOPLE_PATH, "findPeople", bind!(people(&by, query)))
+            .summary("Find people by name")
+            .details("It needs the policy `directory=anyone`.")
+            .ok(200, "The page")
+            .errors(&[413]),
+        put(SETTINGS_PATH, "setSignIn", bind!(set_sign_in(&by, body)))
+            .summary("Set how people sign in")
+            .details("The node reads the provider's description first. A console's token is refused.")
+            .ok(200, "The settings"),
+        get(SETTINGS_PATH, "readSignIn", bind!(sign_in_settings(&by)))
+            .summary("Read how people sign in")
+            .ok(200, "The settings")
+            .errors(&[404]),
+        delete(SETTINGS_PATH, "removeSignIn", bind!(remove_sign_in(&by)))
+            .summary("Remove the sign-in settings")
+            .ok(200, "They are removed"),
+        post(INVITATIONS_PATH, "invitePeople", invite)
+            .summary("Invite people to the chat page")
+            .details("Each link signs one device in, once, within seven days. If one person is refused, nobody is invited.")
+            .ok(201, "The links")
+            .errors(&[409]),
+        delete(USER_INVITATIONS_PATH, "cancelInvitations", bind!(cancel_invitations(&by, &path)))
+            .summary("End a user's open invitations")
+            .ok(200, "They have ended")
+            .errors(&[404]),
+        delete(BINDING_PATH, "releaseUser", bind!(release_user(&by, &path)))
+            .summary("Give a user to the next account that signs in with its ID")
+            .ok(200, "It is released")
+            .errors(&[404]),
+    ];
+    group("sign-in", routes)
+}
+
+/// Counts a request against its client's address. A proxy on the node's own machine is believed about that.
+async fn admit(
+    context: &Context,
+    ClientAddress(peer): ClientAddress,
+    headers: &HeaderMap,
+) -> Result<Visitor, ApiError> {
+    let forwarded = || {
+        let last = headers.get_all("x-forwarded-for").iter().next_back()?.to_str().ok()?;
+        last.rsplit(',').next()?.trim().parse::<IpAddr>().ok()
+    };
+    let address = forwarded().filter(|_| peer.to_canonical().is_loopback()).unwrap_or(peer);
+    let Origin::Address(network) = Origin::of(address, false) else {
+        unreachable!("none is exempt")
+    };
+    Ok(context.admit_visitor(network).await?)
+}
+
+async fn options(
+    State(context): State<Arc<Context>>,
+    Extension(client): Extension<ClientAddress>,
+    headers: HeaderMap,
+) -> Result<Json<SignInOptions>, ApiError> {
+    let visitor = admit(&context, client, &headers).await?;
+    Ok(Json(context.sign_in_options(&visitor, nodes(&context, &headers)).await?))
+}
+
+async fn start(
+    State(context): State<Arc<Context>>,
+    Extension(client): Extension<ClientAddress>,
+    headers: HeaderMap,
+    JsonBody(request): JsonBody<NewSignIn>,
+) -> Result<Json<StartedSignIn>, ApiError> {
+    let visitor = admit(&context, client, &headers).await?;
+    Ok(Json(context.start_sign_in(&visitor, request).await?))
+}
+
+async fn sign_in(
+    State(context): State<Arc<Context>>,
+    Extension(client): Extension<ClientAddress>,
+    Extension(details): Extension<SharedDetails>,
+    headers: HeaderMap,
+    JsonBody(proof): JsonBody<SignInProof>,
+) -> Result<Json<SignedIn>, ApiError> {
+    let (visitor, page) = (admit(&context, client, &headers).await?, proof.page);
+    let signed_in = context.sign_in(&visitor, proof).await?;
+    match page {
+        WebPage::Console => {
+            details.lock().by = Some((signed_in.user.as_str().into(), Rights::Admin))
+        }
+        WebPage::Chat => details.lock().subject = Some(format!("user={}", signed_in.user)),
+    }
+    Ok(Json(signed_in))
+}
+
+/// The address for links while none is configured: one that other machines reach, if there is one.
+fn default_url(context: &Context, headers: &HeaderMap) -> String {
+    let options = &context.options;
+    if let Some(domain) = options.acme_domains.first() {
+        let port = options.listen.port();
+        return if port == 443 {
+            format!("https://{domain}")
+        } else {
+            format!("https://{domain}:{port}")
+        };
+    }
+    let address = address_for_phone(context, headers)
+        .or_else(|| origin::requested_host(headers).map(str::to_owned))
+        .unwrap_or_else(|| options.listen.to_string());
+    format!("{}://{address}", if options.tls.is_some() { "https" } else { origin::scheme(headers) })
+}
+
+async fn invite(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+    Extension(details): Extension<SharedDetails>,
+    headers: HeaderMap,
+    JsonBody(request): JsonBody<NewInvitations>,
+) -> Result<(StatusCode, Json<Invitations>), ApiError> {
+    let has_qr = request.qr;
+    let mut made = context.invite(&by, request, default_url(&context, &headers)).await?;
+    let users: Vec<_> = made.invitations.iter().map(|it| it.user.as_str()).collect();
+    details.lock().subject = Some(format!("count={} user={}", users.len(), users.join(",")));
+    for invitation in made.invitations.iter_mut().filter(|_| has_qr) {
+        invitation.qr = Some(qr_code(&invitation.url)?);
+        tokio::task::yield_now().await;
+    }
+    Ok((StatusCode::CREATED, Json(made)))
+}
+
+async fn invite_own_device(
+    State(context): State<Arc<Context>>,
+    By(by): By<Authenticated>,
+    headers: HeaderMap,
+    _: NoBody,
+) -> Result<(StatusCode, Json<Invitation>), ApiError> {
+    let mut invitation = context.invite_own_device(&by, default_url(&context, &headers)).await?;
+    invitation.qr = Some(qr_code(&invitation.url)?);
+    Ok((StatusCode::CREATED, Json(invitation)))
+}

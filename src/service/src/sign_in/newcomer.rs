@@ -1,0 +1,109 @@
+//! Whether a user ID is free for a person, and that person's name and first groups.
+
+use roost_config::auth::COMMAND_LINE;
+use roost_protocol::current::{AddMembers, ConversationKind, CreateConversation, Profile, Terms};
+use roost_protocol::limits::MAX_NAME_BYTES;
+use roost_protocol::{ErrorBody, build};
+use roost_storage::model::UserId;
+use roost_storage::store::MetadataKey;
+
+use super::record::{self, Record};
+use crate::Service;
+use crate::admin::demo_users;
+use crate::profiles::stored::decode_profile;
+use crate::requests::backend::unique_key;
+
+/// What the cluster has under a user ID.
+pub(super) struct Standing {
+    /// Why no person can have it, in words that follow the ID.
+    pub(super) obstacle: Option<&'static str>,
+    /// Whether somebody has used it. Others' messages to an unknown ID do not count, or anybody could block it.
+    pub(super) is_in_use: bool,
+    pub(super) profile: Profile,
+    pub(super) record: Record,
+}
+
+pub(super) async fn standing(service: &Service, user: &UserId) -> Result<Standing, ErrorBody> {
+    let id = user.clone();
+    let read = service.reads.view(move |view| {
+        let profile = view.metadata(&MetadataKey::User(id.clone()))?;
+        let was_here = view.last_seen_ms(&id)?.is_some() || view.binding(&id)?.is_some();
+        Ok((profile, was_here, view.deleted_to_ms(&id)? == Some(u64::MAX)))
+    });
+    let (profile, was_here, is_deleted) = read.await?;
+    let (_, record) = record::read(service, user).await?;
+    let hooks = service.cluster.store().feed().webhooks;
+    let obstacle = if is_deleted {
+        Some("which was deleted; `roost user restore` allows it again")
+    } else if hooks.iter().any(|(_, hook)| hook.settings.user.as_ref() == Some(user)) {
+        Some("which is a bot")
+    } else if user.as_str().starts_with(COMMAND_LINE) || demo_users::name(user).is_some() {
+        Some("which Roost uses itself")
+    } else {
+        None
+    };
+    let is_in_use = was_here || profile.is_some() || record.unused_name.is_some();
+    let profile = profile.and_then(|it| decode_profile(&it)).unwrap_or_default();
+    Ok(Standing { obstacle, is_in_use, profile, record })
+}
+
+/// Changes the name in a user's profile, and keeps the rest.
+pub(super) async fn set_name(
+    service: &Service,
+    user: &UserId,
+    name: &str,
+) -> Result<(), ErrorBody> {
+    let stored = service.reads.metadata(&MetadataKey::User(user.clone()))?;
+    let mut profile = stored.and_then(|it| decode_profile(&it)).unwrap_or_default();
+    let name = (0..=name.len().min(MAX_NAME_BYTES))
+        .rev()
+        .find_map(|end| name.get(..end))
+        .unwrap_or_default();
+    if profile.name.replace(name.into()).as_deref() != Some(name) {
+        service.as_user(user.clone(), profile).await?;
+    }
+    Ok(())
+}
+
+/// Adds a user to the groups with these keys, except those that the user has left. The next sign-in repeats what fails.
+pub(super) async fn join_groups(service: &Service, user: &UserId, keys: &[String]) {
+    for key in keys {
+        if let Err(why) = join(service, user, key).await {
+            tracing::warn!(
+                user = user.as_str(),
+                key,
+                why = why.message,
+                "a person could not join a group"
+            );
+        }
+    }
+}
+
+async fn join(service: &Service, user: &UserId, key: &str) -> Result<(), ErrorBody> {
+    let (member, name) = (user.clone(), key.to_owned());
+    let read = service.reads.view(move |view| {
+        let Some(id) = view.keyed(&name)? else { return Ok(None) };
+        let is_known = view.role_of(&member, &id)?.is_some()
+            || view.has_left(&id, &member)?
+            || view.banned(&id)?.contains(&member);
+        Ok(Some((id, is_known)))
+    });
+    let members = vec![user.as_str().into()];
+    let conversation = match read.await? {
+        Some((_, true)) => return Ok(()),
+        Some((id, false)) => id.into(),
+        // The first to sign in must not own everybody's group.
+        None => {
+            let creation = build!(CreateConversation {
+                kind: ConversationKind::Group,
+                members: members.clone(),
+                name: Some(key.into()),
+                key: Some(key.into()),
+                terms: build!(Terms { managed: Some(true) }),
+                client_id: unique_key()
+            });
+            service.as_user(user.clone(), creation).await?.conversation
+        }
+    };
+    service.as_backend(build!(AddMembers { conversation, members })).await.map(drop)
+}

@@ -1,0 +1,155 @@
+//! The token of a person who has signed in, its renewal, and that person's devices.
+
+use roost_api::Deleted;
+use roost_api::sign_in::{OwnDevice, OwnDevices, SignedIn};
+use roost_api::users::MAX_TOKEN_TTL_S;
+use roost_config::auth::{Grant, Identity, Issuer, KeyError, Rights, SignInMethod};
+use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_storage::model::{DeviceId, UserId};
+
+use super::refuse;
+use super::settings::DEFAULT_SESSION_S;
+use crate::convert::device_id;
+use crate::devices::device_kind_out;
+use crate::errors::error;
+use crate::{Authenticated, Lease, Service, signers};
+
+/// How long an invited device stays signed in without being used, in milliseconds.
+pub(super) const INVITED_SESSION_MS: u64 = MAX_TOKEN_TTL_S * 1_000;
+
+/// A sign-in to the chat.
+pub(super) struct Session {
+    pub(super) user: UserId,
+    pub(super) device: DeviceId,
+    pub(super) method: SignInMethod,
+    pub(super) issuers: Vec<Issuer>,
+    pub(super) expires_at_ms: u64,
+}
+
+/// Checks whether a token that was issued at this time would be valid, by this node's state.
+pub(super) fn check_access(
+    service: &Service,
+    (user, device): (&UserId, Option<&DeviceId>),
+    rights: Rights,
+    (issued_at_ms, issuers): (u64, &[Issuer]),
+) -> Result<Lease, ErrorBody> {
+    let identity = Identity {
+        user: user.clone(),
+        device: device.cloned(),
+        rights,
+        expires_at_ms: u64::MAX,
+        issued_at_ms: Some(issued_at_ms),
+    };
+    let lease = Lease::new(service.auth.verifier.vouch_for(identity, issuers.to_vec()));
+    match lease.check_for_change(service) {
+        Err(why) if why.code == ErrorCode::Unauthorized => {
+            let why = format!("the user {:?}: {}", user.as_str(), why.message);
+            Err(refuse(
+                ErrorCode::Forbidden,
+                &why,
+                "Your access has ended. Ask your administrator for help.",
+            ))
+        }
+        checked => checked.map(|()| lease),
+    }
+}
+
+fn signing_error(why: &KeyError) -> ErrorBody {
+    tracing::error!(%why, "cannot sign a token");
+    error(ErrorCode::Internal, "cannot sign a token")
+}
+
+impl Session {
+    /// The token. A read barrier must have followed `now_ms`, so that no earlier sign-out is missed.
+    pub(super) async fn sign(&self, service: &Service, now_ms: u64) -> Result<SignedIn, ErrorBody> {
+        let Self { user, device, method, issuers, expires_at_ms } = self;
+        check_access(service, (user, Some(device)), Rights::User, (now_ms, issuers))?;
+        let ttl_s = expires_at_ms.saturating_sub(now_ms) / 1_000;
+        let grant =
+            Grant { user: user.clone(), device: Some(device.clone()), rights: Rights::User, ttl_s };
+        let signer = signers::signer(service).await?;
+        let token = signer.mint_for_person(&grant, (*method, issuers.clone()), now_ms);
+        Ok(build!(SignedIn {
+            user: user.to_string(),
+            token: token.map_err(|why| signing_error(&why))?,
+            expires_at_ms: (now_ms / 1_000 + ttl_s) * 1_000,
+            renewable: *method == SignInMethod::Invitation
+        }))
+    }
+}
+
+/// An administrator's token which, like that of any console, cannot obtain a later one.
+pub(super) async fn for_console(
+    service: &Service,
+    user: UserId,
+    now_ms: u64,
+) -> Result<SignedIn, ErrorBody> {
+    let signer = signers::signer(service).await?;
+    let parent = check_access(service, (&user, None), Rights::Admin, (now_ms, &[]))?;
+    let grant = Grant { user, device: None, rights: Rights::Admin, ttl_s: DEFAULT_SESSION_S };
+    Ok(build!(SignedIn {
+        user: grant.user.to_string(),
+        token: signer.derive(&parent, &grant, now_ms).map_err(|why| signing_error(&why))?,
+        expires_at_ms: (now_ms / 1_000 + DEFAULT_SESSION_S) * 1_000
+    }))
+}
+
+/// How the caller has signed in, and at which device. A backend's users are that backend's to manage.
+pub(super) fn person(by: &Authenticated) -> Result<(SignInMethod, &DeviceId), ErrorBody> {
+    let message = "only a person who has signed in to the chat page can do this";
+    by.sign_in().zip(by.device.as_ref()).ok_or_else(|| error(ErrorCode::Forbidden, message))
+}
+
+impl Service {
+    /// A later token for an invited device.
+    pub async fn renew_sign_in(&self, by: &Authenticated) -> Result<SignedIn, ErrorBody> {
+        let (method @ SignInMethod::Invitation, device) = person(by)? else {
+            return Err(error(
+                ErrorCode::Forbidden,
+                "a provider's sign-in is renewed by signing in again",
+            ));
+        };
+        let now_ms = self.unix_ms();
+        self.read_barrier().await?;
+        by.check_for_change(self)?;
+        let (user, issuers) = (by.user.clone(), by.issuers().to_vec());
+        let expires_at_ms = now_ms + INVITED_SESSION_MS;
+        Session { user, device: device.clone(), method, issuers, expires_at_ms }
+            .sign(self, now_ms)
+            .await
+    }
+
+    /// The caller's devices.
+    pub async fn own_devices(&self, by: &Authenticated) -> Result<OwnDevices, ErrorBody> {
+        person(by)?;
+        self.read_barrier().await?;
+        let user = by.user.clone();
+        let devices = self.reads.view(move |view| view.devices(&user)).await?;
+        let devices = devices.into_iter().map(|(id, it)| {
+            build!(OwnDevice {
+                id: id.to_string(),
+                kind: device_kind_out(it.kind),
+                registered_at_ms: it.registered_at_ms,
+                used_at_ms: it.used_at_ms
+            })
+        });
+        Ok(build!(OwnDevices { devices: devices.collect() }))
+    }
+
+    /// Signs one of the caller's devices out.
+    pub async fn sign_out_own_device(
+        &self,
+        by: &Authenticated,
+        device: &str,
+    ) -> Result<Deleted, ErrorBody> {
+        let ((_, own), device) = (person(by)?, device_id(device)?);
+        self.read_barrier().await?;
+        by.check_for_change(self)?;
+        // Each sign-out is stored, so it must concern a real device.
+        if device != *own && self.reads.device(&by.user, &device)?.is_none() {
+            return Ok(Deleted { deleted: false, applied: self.cluster.applied() });
+        }
+        let (_, applied) = self.revoke(by, by.user.clone(), Some(device)).await?;
+        Ok(Deleted { deleted: true, applied })
+    }
+}

@@ -1,0 +1,124 @@
+//! `roost user invite`: prints links that sign people in to the chat page.
+
+use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use clap::Args;
+use qrcode::QrCode;
+use qrcode::render::unicode::Dense1x2;
+use reqwest::Method;
+use roost_api::Removed;
+use roost_api::sign_in::{
+    INVITATIONS_PATH, Invitation, Invitations, Invitee, NewInvitations, USER_INVITATIONS_PATH,
+};
+use roost_protocol::build;
+use roost_storage::model::UserId;
+
+use super::output::{name, note, pretty_json, say, styled_line, text, time};
+use super::target::Target;
+
+/// Invite a person to the chat page, or all those in a CSV file
+///
+/// A link signs one device in, once, within seven days. A terminal also shows it as a QR code. For a file, the links
+/// are printed as CSV, and if one line is refused, nobody is invited.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  roost user invite ann --name \"Ann Lee\"
+  roost user invite --csv crew.csv > links.csv
+  roost user invite ann --existing             after she has lost her phone
+  roost user invite ann --cancel")]
+pub(crate) struct Invite {
+    /// The user ID
+    #[arg(required_unless_present = "csv")]
+    user: Option<UserId>,
+    /// The name that others see
+    #[arg(long)]
+    name: Option<String>,
+    /// A file whose first line names the columns `id` and `name`
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["user", "name"], value_parser = roost_config::path_parser())]
+    csv: Option<PathBuf>,
+    /// Allow users who exist; the link gives access to their messages
+    #[arg(long)]
+    existing: bool,
+    /// End the user's open invitations instead
+    #[arg(long, conflicts_with_all = ["name", "csv", "existing", "json"])]
+    cancel: bool,
+    /// Print JSON, with each QR code as an SVG image
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Invite {
+    pub(crate) async fn run(self) -> anyhow::Result<()> {
+        let api = self.target.api()?;
+        if let Some(user) = self.user.as_ref().filter(|_| self.cancel) {
+            api.fetch::<Removed>(Method::DELETE, &USER_INVITATIONS_PATH.fill([user])).await?;
+            say!("{} has no open invitation", name(user.as_str()));
+            return Ok(());
+        }
+        let read = |path: &PathBuf| {
+            let bytes = roost_config::read_bytes(path)
+                .with_context(|| format!("cannot read {}", path.display()));
+            bytes.map(|bytes| STANDARD.encode(bytes))
+        };
+        let request = build!(NewInvitations {
+            people: Vec::from_iter(
+                self.user.map(|user| build!(Invitee { user: user.to_string(), name: self.name }))
+            ),
+            csv_base64: self.csv.as_ref().map(read).transpose()?,
+            existing: self.existing,
+            qr: self.json
+        });
+        let made: Invitations = api.submit(Method::POST, INVITATIONS_PATH, &request).await?;
+        match (self.json, self.csv) {
+            (true, _) => pretty_json(&made)?,
+            (false, Some(_)) => print_list(&made.invitations)?,
+            (false, None) => made.invitations.iter().try_for_each(print_link)?,
+        }
+        made.advice.iter().for_each(|line| note!("note: {}", text(line)));
+        Ok(())
+    }
+}
+
+fn print_link(invitation: &Invitation) -> anyhow::Result<()> {
+    if io::stdout().is_terminal() {
+        let code = QrCode::new(&invitation.url)?.render::<Dense1x2>().build();
+        // Black on white, whatever the terminal's colours.
+        code.lines().for_each(|line| styled_line(&format!("\x1b[30;107m{line}\x1b[0m")));
+    }
+    say!("{}", text(&invitation.url));
+    note!(
+        "It signs one device in as {}, until {}.",
+        name(&invitation.name),
+        time(invitation.expires_at_ms)
+    );
+    Ok(())
+}
+
+fn print_list(invitations: &[Invitation]) -> anyhow::Result<()> {
+    // A spreadsheet would take these for formulas.
+    let cell = |text: &str| {
+        let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r']);
+        if is_formula { format!("'{text}") } else { text.to_owned() }
+    };
+    // Without the byte-order mark, Excel assumes another encoding.
+    let mark = if io::stdout().is_terminal() { "" } else { "\u{feff}" };
+    let mut list = csv::Writer::from_writer(mark.as_bytes().to_vec());
+    list.write_record(["id", "name", "link", "expires"])?;
+    for it in invitations {
+        list.write_record([
+            cell(&text(&it.user)),
+            cell(&text(&it.name)),
+            it.url.clone(),
+            time(it.expires_at_ms),
+        ])?;
+    }
+    String::from_utf8(list.into_inner()?)?.lines().for_each(styled_line);
+    Ok(())
+}
