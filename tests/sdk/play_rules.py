@@ -205,6 +205,25 @@ class RuleScriptRunner(PhoneScriptRunner):
         """The SDK's `background`."""
         await self._call(name, "background")
 
+    async def do_handle_push(self, name: str, messages: list[str]) -> None:
+        """A notification's handler calls `receive` in its own process, and gets these bodies."""
+        device = self.devices[name]
+        program = Device(self.command, device.user, "", str, Relay())
+        await program.launch()
+        try:
+            call = program.call(
+                "receive",
+                nodes=device.wire.addresses,
+                user=device.user,
+                token=device.token(),
+                store=str(self.folder / device.user),
+                timeout_ms=int(1_000 * TIMEOUT_S),
+            )
+            received = await asyncio.wait_for(call, 2 * TIMEOUT_S)
+        finally:
+            await program.close()
+        assert [message["body"] for message in received["messages"]] == messages, received
+
     async def do_present(self, name: str, online: bool) -> None:
         """Waits until another user sees this user online, or offline."""
         node, user = self.cluster.addresses[0], self.user(name)

@@ -148,7 +148,7 @@ test('a logout that the page does not outlive is finished at the next start, wit
   const { user, open, receives, records, page } = await setUp(test)
   await receives('1 Mill Lane')
   await open()
-  assert.match(await records('conversations'), /Mill Lane/)
+  await until('the stored row', async () => (await records('conversations')).includes('Mill Lane'))
   delete files['/token']
   // Its first wait never ends.
   await page.evaluate(

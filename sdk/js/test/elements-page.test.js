@@ -23,6 +23,28 @@ test('in a modal drawer the wheel scrolls, and Escape closes only the inner dial
   await ann.waitUntil('!chat.shadowRoot.querySelector("dialog")')
 })
 
+test("the list's dialog stays usable when the window becomes too narrow for the list", async (test) => {
+  const ann = await Visitor.create('desktop')
+  const { page } = ann
+  const size = page.viewportSize()
+  assert.ok(size)
+  test.after(() => page.setViewportSize(size))
+  await ann.open({ hasList: true })
+  const row = page.getByRole('option', { name: 'Team' })
+  await row.click()
+  await ann.field.waitFor()
+  await ann.press('New group')
+  const name = page.getByLabel('Group name')
+  await name.fill('Night')
+  await page.setViewportSize({ ...size, width: 400 })
+  await row.waitFor({ state: 'hidden' })
+  assert.ok(await name.isVisible())
+  await name.click()
+  assert.equal(await name.inputValue(), 'Night')
+  await ann.dialog.getByRole('button', { name: 'Close', exact: true }).click()
+  await ann.field.click()
+})
+
 test('a refused token closes the view until the user is back, and an outage does not', async () => {
   const ann = await Visitor.create('desktop')
   await ann.open()

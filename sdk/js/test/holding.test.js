@@ -269,7 +269,11 @@ test('a skip keeps the history of unchanged chats and their names, but no recall
 test('a window of the list follows its order, with drafts and unsent messages', async (test) => {
   const { phone, conversation, create, byBob } = await setUp(test)
   const [second, third] = [await create(), await create()]
-  for (const id of [conversation, second, third]) await byBob('send', { conversation: id, body: 'hi' })
+  for (const id of [conversation, second, third]) {
+    const { at_ms } = await byBob('send', { conversation: id, body: 'hi' })
+    // Within one millisecond, the order is by ID.
+    await until('a later time', () => Date.now() > at_ms)
+  }
   const { roost } = phone
   await roost.sync()
   const window = roost.list({ length: 2 })
@@ -292,9 +296,11 @@ test('a return asks for no list, and only for the profiles on the screen', async
     Array.from({ length: 80 }, (_, n) => cluster.act(`peer-${n}`, 'send', { to: ann, body: 'hi' })),
   )
   await phone.roost.sync()
+  phone.use('down')
   await phone.reload()
   await cluster.act('stranger', 'send', { to: 'other', body: 'hi' })
   requests.length = 0
+  await phone.online()
   await phone.roost.sync()
   assert.deepEqual(
     requests.filter((request) => request.conversations ?? request.conversation),

@@ -17,7 +17,7 @@ use roost_protocol::limits::{
 use roost_protocol::{ErrorBody, ErrorCode, build};
 use roost_search::NamePrefix;
 use roost_storage::Fault;
-use roost_storage::limits::MAX_KEY_BYTES;
+use roost_storage::limits::{MAX_KEY_BYTES, MAX_PAGE};
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Listing, MetadataKey, Prefix, View};
 
@@ -137,7 +137,10 @@ impl Service {
                 let is_match = later_words.chain([name]).any(|it| prefix.skip(it).is_none());
                 (!is_match).then(String::new)
             };
-            let Listing { ids, next } = view.users_by_name(&skip, &after, limit)?;
+            // A cursor names a user. So where the policy hides some, there is one page, chosen from as many as possible.
+            let hides = policies.profile_readers != Whom::Anyone;
+            let scanned = if hides { MAX_PAGE } else { limit };
+            let Listing { ids, next } = view.users_by_name(&skip, &after, scanned)?;
             let mut people = Vec::new();
             for user in ids {
                 if demo_users::name(&user).is_none()
@@ -149,8 +152,8 @@ impl Service {
                     people.push(build!(Person { user: id.into(), name: name.into(), picture }));
                 }
             }
-            // A cursor names a user, whom the policy may hide.
-            let next = next.filter(|_| policies.profile_readers == Whom::Anyone);
+            people.truncate(limit);
+            let next = next.filter(|_| !hides);
             Ok(Some(build!(People { people, next: next.map(|it| URL_SAFE_NO_PAD.encode(it)) })))
         });
         let refusal =

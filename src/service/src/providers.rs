@@ -107,7 +107,7 @@ impl Source {
             match (&mut copy, found) {
                 // Also a set without a usable key, since it withdraws the others.
                 (Some(copy), Ok(set)) if accepted.is_ok() || saved::is_key_set(&set) => {
-                    copy.save(set).await
+                    copy.save(set).await;
                 }
                 // Only now, since the provider may have withdrawn a key meanwhile.
                 (Some(copy), _) => drop(copy.take_earlier().await.map(|set| accept(&set))),

@@ -197,7 +197,7 @@ async fn a_later_sign_in_undoes_nothing_that_the_person_or_a_moderator_chose() {
     let (node, provider) = start(json!({})).await;
     let sign_in = async |sub: &str, name: &str| {
         assert_eq!(provider.sign_in(&node, json!({ "sub": sub, "name": name })).await.0, 200);
-        ask(&node, sub, "conversations", json!({})).await["conversations"][0].take()
+        ask(&node, sub, "conversations", json!({})).await["conversations"][0].clone()
     };
     let group = sign_in("ann", "Ann").await;
     assert_eq!((&group["name"], &group["role"]), (&json!("everyone"), &json!("member")));

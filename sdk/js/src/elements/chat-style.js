@@ -177,6 +177,16 @@ export const CHAT_STYLE = `
     display: none;
   }
 
+  /* The list's modal dialog would disappear with it, and still block the page. */
+  .partner-has-dialog .split[data-view="talk"] .side {
+    display: grid;
+    position: absolute;
+    width: 0;
+    height: 0;
+    overflow: hidden;
+    visibility: hidden;
+  }
+
   .split .back {
     display: flex;
   }

@@ -1,6 +1,10 @@
 // The styles of dialogs, menus and lists of people.
 
 export const DIALOG_STYLE = `
+dialog:modal {
+  visibility: visible;
+}
+
 dialog.sheet {
   overflow-wrap: anywhere;
   width: min(440px, calc(100vw - 32px));

@@ -70,6 +70,10 @@ export class Host {
       this.#root.addEventListener(type, (event) => this.#isInDrawer && event.stopPropagation(), {
         passive: true,
       })
+    // A chat's styles cannot see into its list's shadow root.
+    new MutationObserver(() =>
+      this.partner?.frame.classList.toggle('partner-has-dialog', Boolean(this.frame.querySelector('dialog'))),
+    ).observe(this.frame, { childList: true })
   }
 
   get #isInDrawer() {

@@ -136,7 +136,7 @@ async fn sign_in(
     let signed_in = context.sign_in(&visitor, proof).await?;
     match page {
         WebPage::Console => {
-            details.lock().by = Some((signed_in.user.as_str().into(), Rights::Admin))
+            details.lock().by = Some((signed_in.user.as_str().into(), Rights::Admin));
         }
         WebPage::Chat => details.lock().subject = Some(format!("user={}", signed_in.user)),
     }

@@ -424,7 +424,7 @@ impl<L: Link> Driver<L> {
                 });
             }
             Action::SetBackground(on) => {
-                self.registration.iter().for_each(|it| it.set_background(on))
+                self.registration.iter().for_each(|it| it.set_background(on));
             }
             Action::TakeMail => {
                 return ControlFlow::Continue(Some(Event::Pushes(self.notifier.take_mail())));
