@@ -81,7 +81,7 @@ fn fields() -> String {
         ("People in one request for invitations", count(service::MAX_INVITEES), ""),
         ("Open invitations of a user", count(service::MAX_INVITATIONS_PER_USER), "One more ends the oldest"),
         ("`join` of the sign-in settings", count(service::MAX_JOINED_GROUPS), ""),
-        ("Sign-in requests without a token, per minute and address", count(service::SIGN_INS_PER_MINUTE as usize), "At each node; `rate_limited`"),
+        ("Sign-in requests without a token, per minute and address", count(service::SIGN_INS_PER_MINUTE as usize), "At each node, and a sixth of them at once; `rate_limited`"),
         ("A user's links for further devices, per minute", count(service::DEVICE_LINKS_PER_MINUTE as usize), "At each node; `rate_limited`"),
         ("Conversations in the `changes` of `connect`", count(service::MAX_BACKLOG_CHANGES), "With more, the field is absent"),
         ("`window`", number(protocol::MAX_WINDOW.into()), "A larger one is reduced"),

@@ -38,7 +38,7 @@ pub(crate) struct Invite {
     /// The name that others see
     #[arg(long)]
     name: Option<String>,
-    /// A file whose first line names the columns `id` and `name`
+    /// A file of up to 1,000 people, whose first line names the columns `id` and `name`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["user", "name"], value_parser = roost_config::path_parser())]
     csv: Option<PathBuf>,
     /// Allow users who exist; the link gives access to their messages
@@ -59,7 +59,7 @@ impl Invite {
         let api = self.target.api()?;
         if let Some(user) = self.user.as_ref().filter(|_| self.cancel) {
             api.fetch::<Removed>(Method::DELETE, &USER_INVITATIONS_PATH.fill([user])).await?;
-            say!("{} has no open invitation", name(user.as_str()));
+            say!("the links of {} have ended", name(user.as_str()));
             return Ok(());
         }
         let read = |path: &PathBuf| {

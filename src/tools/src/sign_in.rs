@@ -39,7 +39,7 @@ enum Action {
     },
     /// Give a user, with its messages, to the next account that signs in with its ID
     ///
-    /// Use it when the provider has replaced a person's account, or an invited person gets one.
+    /// The user is signed out on all devices. Use it when the provider has replaced a person's account, or an invited person gets one.
     Release {
         /// The user ID
         user: UserId,
@@ -105,7 +105,10 @@ impl SignIn {
             }
             Action::Release { user, target } => {
                 target.api()?.fetch::<Removed>(Method::DELETE, &BINDING_PATH.fill([&user])).await?;
-                say!("{} goes to the next account that signs in with this ID", name(user.as_str()));
+                say!(
+                    "{} is signed out, and goes to the next account that signs in with this ID",
+                    name(user.as_str())
+                );
             }
             Action::Remove { target } => {
                 target.api()?.fetch::<Removed>(Method::DELETE, SETTINGS_PATH).await?;

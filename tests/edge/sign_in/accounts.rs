@@ -152,7 +152,9 @@ async fn a_renamed_or_reused_name_gets_no_other_history() {
     assert_eq!(user("3", "imported").await, "imported");
     assert_eq!(user("4", &"x".repeat(65)).await, Value::Null);
 
+    let (_, former) = provider.sign_in(&node, json!({ "sub": "1", "login": "ann" })).await;
     node.admin_request("DELETE", "/v1/sign-in/bindings/ann", None).await;
+    assert!(!connects(&node, &former, "laptop").await);
     assert_eq!(user("2", "ann").await, "ann");
     assert_eq!(user("1", "ann").await, Value::Null);
 
@@ -176,7 +178,8 @@ async fn a_subject_takes_over_no_user_that_is_in_use() {
     invite(&node, "invited").await;
     drop(node.client("shop", "server").await);
     Hook::set(&node, "bot", json!({ "user": "bot" }), |_| (200, String::new())).await;
-    for sub in ["invited", "shop", "bot", "roost-cli", "roost-cli:1"] {
+    ask(&node, "writer", "send", json!({ "to": "shop", "client_id": "1", "body": "hi" })).await;
+    for sub in ["invited", "shop", "writer", "bot", "roost-cli", "roost-cli:1"] {
         assert_eq!(provider.sign_in(&node, json!({ "sub": sub })).await.0, 403, "{sub}");
     }
     node.admin_request("DELETE", "/v1/sign-in/bindings/invited", None).await;
@@ -201,6 +204,8 @@ async fn a_later_sign_in_undoes_nothing_that_the_person_or_a_moderator_chose() {
     };
     let group = sign_in("ann", "Ann").await;
     assert_eq!((&group["name"], &group["role"]), (&json!("everyone"), &json!("member")));
+    let may = |action: &str| group["may"].as_array().unwrap().contains(&json!(action));
+    assert_eq!(["write", "change", "add"].map(may), [true, false, false]);
     assert_eq!(sign_in("bob", "Bob").await["id"], group["id"]);
     ask(&node, "ann", "leave", json!({ "conversation": group["id"] })).await;
     ask(&node, "ann", "set_profile", json!({ "name": "Annie", "data": { "desk": "7" } })).await;

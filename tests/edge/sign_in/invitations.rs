@@ -98,6 +98,12 @@ async fn a_list_invites_all_or_nobody_and_takes_over_no_user() {
     assert_eq!(list("id,name\ncat,Cat\nann,Another Ann\n").await.0, 409);
     assert_eq!(list("id\ncat\ncat\n").await.0, 400);
     assert_eq!(list("id\ncat\nroost-cli\n").await.0, 400);
+    ask(&node, "bob", "send", json!({ "to": "dora", "client_id": "1", "body": "hi" })).await;
+    assert_eq!(list("id\ndora\n").await.0, 409, "she has only received a message");
+    node.admin_request("PUT", "/v1/users/sue/suspension", None).await;
+    assert_eq!(list("id\nsue\n").await.0, 400);
+    let typo = node.http("DELETE", "/v1/sign-in/invitations/nna", Some(&node.admin()), None).await;
+    assert_eq!(typo.0, 404);
     let too_many: String = (0..=roost_service::limits::MAX_INVITEES)
         .flat_map(|n| [n.to_string(), "\n".into()])
         .collect();
@@ -151,6 +157,12 @@ async fn one_address_cannot_use_up_the_sign_ins_of_others() {
     })
     .await;
     assert_eq!(status("192.0.2.2").await, 200);
+
+    let guess = || node.http("POST", "/v1/session", None, Some(json!({ "secret": "x" })));
+    eventually("guesses of a link are refused", async || {
+        join_all((0..50).map(|_| guess())).await.iter().any(|(status, _)| *status == 429)
+    })
+    .await;
     node.node.shutdown().await;
 }
 

@@ -15,8 +15,9 @@ use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
 use roost_service::{Admin, Authenticated};
 
+use super::sign_in::network_of;
 use crate::Context;
-use crate::http::audit::{Audit, SharedDetails};
+use crate::http::audit::{Audit, ClientAddress, SharedDetails};
 use crate::http::route::{Route, group, post};
 use crate::http::{ApiError, By, JsonBody, NoBody};
 use crate::listeners::origin;
@@ -41,7 +42,7 @@ pub(crate) fn routes() -> Vec<Route> {
         post(SESSION_PATH, "beginSession", begin)
             .summary("Exchange a link's secret for a page's tokens")
             .ok(200, "Whom the link signs in, and where the nodes are")
-            .errors(&[401]),
+            .errors(&[401, 429]),
     ];
     group("pages", routes)
 }
@@ -71,10 +72,19 @@ async fn create_for_phone(
 async fn begin(
     State(context): State<Arc<Context>>,
     headers: HeaderMap,
+    Extension(client): Extension<ClientAddress>,
     Extension(details): Extension<SharedDetails>,
     JsonBody(request): JsonBody<NewSession>,
 ) -> Result<Json<Session>, ApiError> {
-    let session = context.begin_session(&request, nodes(&context, &headers)).await?;
+    let session = context.begin_session(&request, nodes(&context, &headers)).await;
+    // Only guesses count, so a valid link always works.
+    if session.is_err()
+        && let Err(why) = context.admit_visitor(network_of(client, &headers)).await
+        && why.code == ErrorCode::RateLimited
+    {
+        return Err(why.into());
+    }
+    let session = session?;
     match &session {
         Session::Console(console) => {
             details.lock().by = Some((console.user.as_str().into(), Rights::Admin));

@@ -13,7 +13,6 @@ use roost_api::sign_in::{
     START_PATH, SignInOptions, SignInProof, SignedIn, StartedSignIn, USER_INVITATIONS_PATH,
 };
 use roost_config::auth::Rights;
-use roost_service::sign_in::Visitor;
 use roost_service::{Admin, Authenticated};
 
 use super::links::{address_for_phone, nodes, qr_code};
@@ -82,28 +81,24 @@ pub(crate) fn routes() -> Vec<Route> {
             .ok(200, "They have ended")
             .errors(&[404]),
         delete(BINDING_PATH, "releaseUser", bind!(release_user(&by, &path)))
-            .summary("Give a user to the next account that signs in with its ID")
+            .summary("Sign a user out, and give it to the next account that signs in with its ID")
             .ok(200, "It is released")
             .errors(&[404]),
     ];
     group("sign-in", routes)
 }
 
-/// Counts a request against its client's address. A proxy on the node's own machine is believed about that.
-async fn admit(
-    context: &Context,
-    ClientAddress(peer): ClientAddress,
-    headers: &HeaderMap,
-) -> Result<Visitor, ApiError> {
+/// The address that a request without a token counts against. A proxy on the node's own machine is believed about that.
+pub(super) fn network_of(ClientAddress(peer): ClientAddress, headers: &HeaderMap) -> IpAddr {
     let forwarded = || {
         let last = headers.get_all("x-forwarded-for").iter().next_back()?.to_str().ok()?;
         last.rsplit(',').next()?.trim().parse::<IpAddr>().ok()
     };
     let address = forwarded().filter(|_| peer.to_canonical().is_loopback()).unwrap_or(peer);
-    let Origin::Address(network) = Origin::of(address, false) else {
-        unreachable!("none is exempt")
-    };
-    Ok(context.admit_visitor(network).await?)
+    match Origin::of(address, false) {
+        Origin::Address(network) => network,
+        Origin::Exempt => address,
+    }
 }
 
 async fn options(
@@ -111,7 +106,7 @@ async fn options(
     Extension(client): Extension<ClientAddress>,
     headers: HeaderMap,
 ) -> Result<Json<SignInOptions>, ApiError> {
-    let visitor = admit(&context, client, &headers).await?;
+    let visitor = context.admit_visitor(network_of(client, &headers)).await?;
     Ok(Json(context.sign_in_options(&visitor, nodes(&context, &headers)).await?))
 }
 
@@ -121,7 +116,7 @@ async fn start(
     headers: HeaderMap,
     JsonBody(request): JsonBody<NewSignIn>,
 ) -> Result<Json<StartedSignIn>, ApiError> {
-    let visitor = admit(&context, client, &headers).await?;
+    let visitor = context.admit_visitor(network_of(client, &headers)).await?;
     Ok(Json(context.start_sign_in(&visitor, request).await?))
 }
 
@@ -132,7 +127,7 @@ async fn sign_in(
     headers: HeaderMap,
     JsonBody(proof): JsonBody<SignInProof>,
 ) -> Result<Json<SignedIn>, ApiError> {
-    let (visitor, page) = (admit(&context, client, &headers).await?, proof.page);
+    let (visitor, page) = (context.admit_visitor(network_of(client, &headers)).await?, proof.page);
     let signed_in = context.sign_in(&visitor, proof).await?;
     match page {
         WebPage::Console => {

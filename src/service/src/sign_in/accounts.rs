@@ -18,14 +18,12 @@ use super::session::{self, Session};
 use super::settings::{self, DEFAULT_SESSION_S};
 use super::{hash_text, newcomer, oidc, record, refuse};
 use crate::convert::user_id;
-use crate::errors::error;
 use crate::{Admin, Service};
 
 type Claims = Map<String, Value>;
 
 const NOT_ADMITTED: &str = "Your account does not have access. Ask your administrator to add it.";
-const TAKEN: &str =
-    "Your user name belongs to another account here. Ask your administrator for help.";
+const TAKEN: &str = "Your user name is not available here. Ask your administrator for help.";
 
 /// A claim by its name, or else by the path that its dots give.
 fn claim<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
@@ -179,19 +177,17 @@ pub(super) async fn sign_in(
 }
 
 impl Service {
-    /// Ends a user's binding, and gives the user to the next account that signs in with this ID.
-    pub async fn release_user(&self, _: &Admin, user: &str) -> Result<Removed, ErrorBody> {
-        let user = user_id(user)?;
-        self.read_barrier().await?;
-        if !self.reads.read_inline(|view| view.has_user(&user))? {
-            return Err(error(ErrorCode::NotFound, "user not found"));
-        }
+    /// Signs a user out everywhere, and gives it to the next account that signs in with this ID.
+    pub async fn release_user(&self, by: &Admin, user: &str) -> Result<Removed, ErrorBody> {
+        let user = newcomer::existing_user(self, user).await?;
         record::change(self, &user, |it| {
             it.is_released = true;
             Ok(())
         })
         .await?;
         record::commit(self, &user, SignInChange::Unbind).await?;
+        // Last, since the former account could sign in until now.
+        self.revoke(by, user, None).await?;
         Ok(Removed { deleted: true })
     }
 }

@@ -19,7 +19,7 @@ use super::session::{self, INVITED_SESSION_MS, Session};
 use super::{hash_text, list, newcomer, random_text, refuse, settings};
 use crate::convert::user_id;
 use crate::errors::{bad_request, error, field};
-use crate::limits::{MAX_INVITATIONS_PER_USER, MAX_INVITEES, check_count, check_text};
+use crate::limits::{MAX_INVITATIONS_PER_USER, MAX_INVITEES, check_text};
 use crate::policies::rates::Allowance;
 use crate::{Admin, Authenticated, Service};
 
@@ -48,9 +48,18 @@ async fn check(service: &Service, invitee: Invitee, may_exist: bool) -> Result<C
     if let Some(problem) = standing.obstacle {
         return Err(bad_request(format!("nobody can be invited as \"{shown}\", {problem}")));
     }
+    if standing.is_suspended {
+        return Err(bad_request(format!(
+            "the user \"{shown}\" is suspended; see `roost user unsuspend`"
+        )));
+    }
+    let is_new = !standing.is_in_use && !standing.has_conversations;
+    if is_new && invitee.user.trim() != invitee.user {
+        return Err(bad_request(format!("the ID \"{shown}\" begins or ends with a space")));
+    }
     let name = invitee.name.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());
     let name = name.or(standing.profile.name.map(String::from)).unwrap_or_else(|| user.to_string());
-    let is_unused = !standing.is_in_use || standing.record.unused_name == Some(hash_text(&name));
+    let is_unused = is_new || standing.record.unused_name == Some(hash_text(&name));
     if !is_unused && !may_exist {
         let message = format!(
             "the user \"{shown}\" exists, and an invitation gives access to its messages. Choose another ID, or confirm that it is the same person (--existing)"
@@ -121,7 +130,11 @@ impl Service {
             (None, people) if !people.is_empty() => people,
             _ => return Err(bad_request("give either `people` or `csv_base64`")),
         };
-        check_count("people", people.len(), MAX_INVITEES)?;
+        if people.len() > MAX_INVITEES {
+            let message =
+                format!("at most {MAX_INVITEES} people can be invited at a time; split the list");
+            return Err(error(ErrorCode::TooLarge, message));
+        }
         let (now_ms, url) = self.begin_invitation(by, default_url).await?;
         let (mut checked, mut users) = (Vec::new(), BTreeSet::new());
         for invitee in people {
@@ -171,8 +184,7 @@ impl Service {
 
     /// Ends a user's open invitations.
     pub async fn cancel_invitations(&self, _: &Admin, user: &str) -> Result<Removed, ErrorBody> {
-        let user = user_id(user)?;
-        self.read_barrier().await?;
+        let user = newcomer::existing_user(self, user).await?;
         let cancel = |it: &mut Record| {
             it.invitations.clear();
             Ok(Removed { deleted: true })

@@ -1,17 +1,24 @@
 //! Whether a user ID is free for a person, and that person's name and first groups.
 
 use roost_config::auth::COMMAND_LINE;
-use roost_protocol::current::{AddMembers, ConversationKind, CreateConversation, Profile, Terms};
+use roost_protocol::current::{
+    AddMembers, ConversationKind, CreateConversation, Profile, Terms, Who,
+};
 use roost_protocol::limits::MAX_NAME_BYTES;
-use roost_protocol::{ErrorBody, build};
+use roost_protocol::{ErrorBody, ErrorCode, build};
 use roost_storage::model::UserId;
 use roost_storage::store::MetadataKey;
 
 use super::record::{self, Record};
 use crate::Service;
 use crate::admin::demo_users;
+use crate::convert::user_id;
+use crate::errors::error;
 use crate::profiles::stored::decode_profile;
 use crate::requests::backend::unique_key;
+
+/// A user with more conversations than this counts as in use, without reading them all.
+const MAX_CONVERSATIONS: usize = 100;
 
 /// What the cluster has under a user ID.
 pub(super) struct Standing {
@@ -19,18 +26,26 @@ pub(super) struct Standing {
     pub(super) obstacle: Option<&'static str>,
     /// Whether somebody has used it. Others' messages to an unknown ID do not count, or anybody could block it.
     pub(super) is_in_use: bool,
+    pub(super) has_conversations: bool,
+    pub(super) is_suspended: bool,
     pub(super) profile: Profile,
     pub(super) record: Record,
 }
 
 pub(super) async fn standing(service: &Service, user: &UserId) -> Result<Standing, ErrorBody> {
-    let id = user.clone();
+    let (id, now_ms) = (user.clone(), service.unix_ms());
     let read = service.reads.view(move |view| {
         let profile = view.metadata(&MetadataKey::User(id.clone()))?;
-        let was_here = view.last_seen_ms(&id)?.is_some() || view.binding(&id)?.is_some();
-        Ok((profile, was_here, view.deleted_to_ms(&id)? == Some(u64::MAX)))
+        let (conversations, more) = view.conversations(&id, None, MAX_CONVERSATIONS, now_ms)?;
+        // Writing marks as read too, also by a backend or an import.
+        let has_read = more || conversations.iter().any(|it| it.read > 0);
+        let was_here =
+            has_read || view.last_seen_ms(&id)?.is_some() || view.binding(&id)?.is_some();
+        let is_deleted = view.deleted_to_ms(&id)? == Some(u64::MAX);
+        let is_suspended = view.access(&id)?.suspended_at_ms.is_some();
+        Ok((profile, was_here, !conversations.is_empty(), is_deleted, is_suspended))
     });
-    let (profile, was_here, is_deleted) = read.await?;
+    let (profile, was_here, has_conversations, is_deleted, is_suspended) = read.await?;
     let (_, record) = record::read(service, user).await?;
     let hooks = service.cluster.store().feed().webhooks;
     let obstacle = if is_deleted {
@@ -44,7 +59,15 @@ pub(super) async fn standing(service: &Service, user: &UserId) -> Result<Standin
     };
     let is_in_use = was_here || profile.is_some() || record.unused_name.is_some();
     let profile = profile.and_then(|it| decode_profile(&it)).unwrap_or_default();
-    Ok(Standing { obstacle, is_in_use, profile, record })
+    Ok(Standing { obstacle, is_in_use, has_conversations, is_suspended, profile, record })
+}
+
+/// A user whom an administrator has named.
+pub(super) async fn existing_user(service: &Service, user: &str) -> Result<UserId, ErrorBody> {
+    let user = user_id(user)?;
+    service.read_barrier().await?;
+    let exists = service.reads.read_inline(|view| view.has_user(&user))?;
+    exists.then_some(user).ok_or_else(|| error(ErrorCode::NotFound, "user not found"))
 }
 
 /// Changes the name in a user's profile, and keeps the rest.
@@ -99,7 +122,11 @@ async fn join(service: &Service, user: &UserId, key: &str) -> Result<(), ErrorBo
                 members: members.clone(),
                 name: Some(key.into()),
                 key: Some(key.into()),
-                terms: build!(Terms { managed: Some(true) }),
+                terms: build!(Terms {
+                    managed: Some(true),
+                    add: Some(Who::Admins),
+                    change: Some(Who::Admins)
+                }),
                 client_id: unique_key()
             });
             service.as_user(user.clone(), creation).await?.conversation
