@@ -28,8 +28,12 @@ UNUSED = {
     # `Backend.members` pages through all members.
     "Conversation": {"more"},
     # For clients with a local store.
-    "conversation": {"times"},
-    "conversations": {"times"},
+    "conversation": {"times", "mark"},
+    "conversations": {"times", "mark"},
+    "history": {"mark"},
+    "ConversationShown": {"mark"},
+    "ConversationsPage": {"mark"},
+    "HistoryPage": {"mark"},
     "Changed": {"seq", "at_ms"},
     "Created": {"duplicate"},
     "Device": {"push"},
