@@ -374,9 +374,14 @@ fn settings() -> Vec<Case> {
         http("GET /v1/sign-in").constant(),
         http("GET /v1/sign-in/settings").constant().given(sign_in()),
         http("DELETE /v1/sign-in/settings").constant().given(sign_in()),
-        invite().constant(),
+        // Whether the user ID is in use shows in its first 100 conversations.
+        invite().grows_with(&[Conversations]),
         http("DELETE /v1/sign-in/invitations/ann").constant().given(invite()),
-        page("/v1/people"),
+        // Where profiles are hidden, there is one page, chosen from the first 500 names.
+        http("GET /v1/people").grows_with(&[Users]),
+        page("/v1/people")
+            .given(http_with("PUT /v1/policies", json!({ "directory": "anyone" })))
+            .then(http_with("PUT /v1/policies", policies())),
         http_with("PUT /v1/policies", policies()).constant(),
         http_with("PUT /v1/queues", json!({})).constant(),
         http_with("POST /v1/queues/dry-run", json!({ "items": 1_000_000 })).grows_with(&[Users]),
