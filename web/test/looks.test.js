@@ -69,7 +69,7 @@ for (const locale of LANGUAGES) {
       phone: '.perch .icon-button',
     })) {
       await ada.locator(button).click()
-      await page.locator('dialog').waitFor()
+      await page.locator('dialog[open]').waitFor()
       await checkLayout(page, `chat-${name}-${locale}`)
       await page.keyboard.press('Escape')
     }
@@ -116,14 +116,14 @@ for (const locale of LANGUAGES) {
     await checkLayout(page, `console-search-${locale}`)
     await page.evaluate((hash) => location.assign(hash), `#/conversations/${id}`)
     await page.locator('.entry .who').first().click()
-    await page.locator('dialog').waitFor()
+    await page.locator('dialog[open]').waitFor()
     await checkLayout(page, `console-message-${locale}`)
     await page.keyboard.press('Escape')
     await page.locator('.side .entry').first().click()
     for (const name of ['member', 'role']) {
-      await page.locator('dialog').waitFor()
+      await page.locator('dialog[open]').waitFor()
       await checkLayout(page, `console-${name}-${locale}`)
-      await page.locator('dialog .actions button').first().click()
+      await page.locator('dialog[open] .actions button').first().click()
     }
     await page.close()
     await checkSignInPage('console', locale)

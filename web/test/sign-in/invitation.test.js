@@ -63,7 +63,7 @@ test('without settings it says whom to ask, and takes a pasted link, also on pla
   await page.getByText('finding people by name is turned off').waitFor()
   await audit(page, 'team-no-directory')
   await page.getByLabel('Find people by name').fill('bob')
-  await page.locator('dialog').getByRole('button', { name: 'Bob Ray' }).click()
+  await page.locator('dialog[open]').getByRole('button', { name: 'Bob Ray' }).click()
   await write(page, 'By your ID')
   await page.reload()
   await sees(page, 'By your ID')

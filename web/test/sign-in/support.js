@@ -83,7 +83,7 @@ export async function accept(page, name) {
 export async function startChat(page, text, name) {
   await press(page, 'New chat')
   await page.getByLabel('Find people by name').fill(text)
-  await page.locator('dialog').getByRole('button', { name }).click()
+  await page.locator('dialog[open]').getByRole('button', { name }).click()
 }
 
 /** @param {Page} page @param {string} title */
