@@ -178,6 +178,9 @@ def run_own_tests(release: Path) -> None:
         patch("applications", "const [again, whole]", f"{sent}; const [again, whole]")
     flags = ["--test", "--test-reporter=spec", "--test-force-exit", "--test-concurrency=1"]
     run("node", *flags, *sorted(release.glob("sdk/js/test/*.test.js")), cwd=release / "sdk/js")
+    # A stranger's `not_a_member` revealed that a direct conversation exists. It is `not_found` now.
+    search = release / "sdk/python/tests/test_search.py"
+    search.write_text(search.read_text().replace("NotAMember", "NotFound"))
     # That test of 40f098e expects the refusal of a ninth download, which is now served.
     chosen = "not test_transfers_past_a_users_limit_wait_for_their_turn"
     run(sys.executable, "-m", "pytest", "--quiet", "-k", chosen, cwd=release / "sdk/python")
