@@ -21,6 +21,10 @@ pub struct Source {
     key: Option<Key>,
 }
 
+// Released versions have these traits, and a bucket's client lacks them. Each read opens the file again.
+impl std::panic::UnwindSafe for Source {}
+impl std::panic::RefUnwindSafe for Source {}
+
 #[derive(Debug, Clone)]
 enum StoredAt {
     Path(PathBuf),
