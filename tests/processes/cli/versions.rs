@@ -8,7 +8,7 @@ fn every_manifest_and_the_table_of_releases_have_the_programs_version() {
         ("sdk/python/pyproject.toml", r#"version = "V""#),
         ("sdk/kotlin/build.gradle.kts", r#"version = "V""#),
         ("sdk/dart/pubspec.yaml", "version: V\n"),
-        ("docs/releases.md", "| V |"),
+        ("CHANGELOG.md", "| V |"),
     ];
     for (path, pattern) in manifests {
         let text =
