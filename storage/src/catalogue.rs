@@ -152,8 +152,11 @@ pub mod version {
     /// An edit can depend on a message's version or stream it again, and a reply's sources have their own limit.
     pub const MESSAGE_VERSIONS: u32 = ADMIN_ACCESS;
 
+    /// Nothing leaks or is lost under the default settings.
+    pub const SAFE_DEFAULTS: u32 = 22;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = ADMIN_ACCESS;
+    pub const NEWEST: u32 = SAFE_DEFAULTS;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.

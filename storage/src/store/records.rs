@@ -306,7 +306,7 @@ mod tests {
         bytes[0] = LAYOUT + 1;
         let found = State::decode(&bytes);
         assert!(
-            matches!(found, Err(Fault::Version { found: 24, supported: LAYOUT, .. })),
+            matches!(found, Err(Fault::Version { found: 25, supported: LAYOUT, .. })),
             "{found:?}"
         );
     }
