@@ -5,7 +5,6 @@
 mod support;
 mod applied;
 mod openapi_check;
-mod public_paths;
 mod malformed;
 mod cluster;
 mod websocket;

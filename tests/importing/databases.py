@@ -183,7 +183,7 @@ def main() -> None:
     parser.add_argument("--days", type=int, help="of each trace; by default all")
     parser.add_argument("--messages", type=int, help="of each day; by default all")
     parser.add_argument("--kills", type=int, default=10, help="of both the leader and the tool")
-    parser.add_argument("--release", default="3e61fdae", help="whose SDK reads the result")
+    parser.add_argument("--release", default="41973fce", help="whose SDK reads the result")
     parser.add_argument("--latency", help="that the nodes expect, on an overloaded machine")
     options = parser.parse_args()
     settings = ["--peer-latency", options.latency] if options.latency else []

@@ -40,6 +40,7 @@ mod acme;
 mod providers;
 mod quick_start;
 mod upgrade;
+mod released_access;
 mod released_data;
 mod released_features;
 mod replay;

@@ -17,14 +17,17 @@ use tokio::net::TcpListener;
 use crate::files::{content, download, request};
 use crate::harness::{Cluster, DEADLINE, eventually, output_text, roost};
 use crate::programs::{restored, run_ok};
+use crate::released_access::{assert_access_holds, assert_invitations_work};
 use crate::released_data::{ENGINES, messages, restart_all, unpack};
 
 /// The first release whose data has imports, files in a bucket and messages with a lifetime.
 const WITH_IMPORTS: &str = "ede8f65";
 /// The first release whose data has corrected imports, logout keys, an erasure, an export and an encrypted backup.
 const WITH_CORRECTIONS: &str = "3e61fdae";
+/// The first release whose data has permissions, labels, sign-ins, revocations and users' limits.
+const WITH_SIGN_IN: &str = "41973fce";
 /// From the oldest to the newest.
-const RELEASES: [&str; 3] = ["40f098e", WITH_IMPORTS, WITH_CORRECTIONS];
+const RELEASES: [&str; 4] = ["40f098e", WITH_IMPORTS, WITH_CORRECTIONS, WITH_SIGN_IN];
 
 /// Each release with each engine.
 fn recordings() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -35,11 +38,11 @@ fn is_since(release: &str, first: &str) -> bool {
     RELEASES.into_iter().skip_while(|it| *it != first).any(|it| it == release)
 }
 
-fn read_json(file: &Path) -> Value {
+pub(crate) fn read_json(file: &Path) -> Value {
     serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
 }
 
-fn now_ms() -> u64 {
+pub(crate) fn now_ms() -> u64 {
     UNIX_EPOCH.elapsed().unwrap().as_secs() * 1_000
 }
 
@@ -250,6 +253,10 @@ fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
                 assert_corrections_continue(&cluster, stored.path(), half);
             }
         }
+        if is_since(release, WITH_SIGN_IN) {
+            assert_access_holds(&cluster, stored.path());
+            assert_invitations_work(&cluster, stored.path());
+        }
     }
 }
 
@@ -271,13 +278,20 @@ fn full_and_incremental_backups_are_restored_with_their_files() {
                 assert_imports_continue(&cluster, stored.path(), release);
                 assert_corrections_continue(&cluster, stored.path(), "second");
             }
+            if is_since(release, WITH_SIGN_IN) && source.is_dir() {
+                assert_access_holds(&cluster, stored.path());
+            }
         }
     }
 }
 
 #[test]
 fn an_encrypted_backup_is_restored_with_its_file_and_the_clusters_keys() {
-    let stored = unpack(WITH_CORRECTIONS, "fjall");
+    [WITH_CORRECTIONS, WITH_SIGN_IN].into_iter().for_each(restore_encrypted);
+}
+
+fn restore_encrypted(release: &str) {
+    let stored = unpack(release, "fjall");
     let backups = stored.path().join("encrypted");
     let cluster = Cluster::stopped(1, &[]);
     let mut restore = roost();
@@ -297,7 +311,11 @@ fn an_encrypted_backup_is_restored_with_its_file_and_the_clusters_keys() {
 
 #[test]
 fn an_export_is_imported_whole() {
-    let stored = unpack(WITH_CORRECTIONS, "fjall");
+    [WITH_CORRECTIONS, WITH_SIGN_IN].into_iter().for_each(import_export);
+}
+
+fn import_export(release: &str) {
+    let stored = unpack(release, "fjall");
     let recorded = stored.path().join("export");
     let repeated = stored.path().join("again");
     let cluster = Cluster::start(1, &[]);

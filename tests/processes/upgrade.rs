@@ -192,7 +192,7 @@ fn file(number: usize) -> Vec<u8> {
 }
 
 #[test]
-#[ignore = "needs the program of 40f098e or a later release, which ROOST_RELEASED names"]
+#[ignore = "needs the program of the latest release, which ROOST_RELEASED names"]
 fn voters_and_a_replica_are_upgraded_under_uploads() {
     let old = released();
     let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(Some(&old));

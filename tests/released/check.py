@@ -1,9 +1,9 @@
-"""Checks that what a release promised still holds. Needs root, and `.ci/run releases` runs it.
+"""Checks that what the latest release promised still holds. Needs root, and `.ci/run releases` runs it.
 
 Its clients read a queue with every kind of item that today's nodes write, and a long backlog of a
 large channel. Its SDKs play a script while nodes are killed. Its nodes are upgraded under load,
-and again while nodes are killed. From 40f098e on, its SDKs also pass their own tests of threads,
-files and search, and the upgrades include uploads and a replica.
+with uploads and a replica, and again while nodes are killed. Its SDKs also pass their own tests of
+threads, files and search.
 
 What releases stored is opened by `cargo test` (tests/processes/released_*.rs).
 """
@@ -111,16 +111,14 @@ def read_queue(today: Today, release: Path) -> None:
     """The SDKs are online meanwhile: a new JavaScript device begins at the end of its queue."""
     group = today.create("group", "old", "ben", "cat")
     sdk = release / "sdk/js/src"
-    if sdk.exists():
-        arguments = [*today.login("old"), group]
-        today.read(sys.executable, HERE / "reader.py", *arguments)
-        today.read("node", HERE / "reader.mjs", sdk / "node.js", *arguments, first_line="online")
+    arguments = [*today.login("old"), group]
+    today.read(sys.executable, HERE / "reader.py", *arguments)
+    today.read("node", HERE / "reader.mjs", sdk / "node.js", *arguments, first_line="online")
     fill_queue(today, group)
     today.await_readers()
     run(release / "bin/client", *today.login("old"), group, today.tail("old"))
-    if (sdk / "react-native.js").exists():
-        today.read("node", HERE / "store.mjs", sdk, *today.login("olga"))
-        today.await_readers()
+    today.read("node", HERE / "store.mjs", sdk, *today.login("olga"))
+    today.await_readers()
     today.node.stop()
 
 
@@ -146,55 +144,32 @@ def read_backlog(today: Today, release: Path) -> None:
     sdk = release / "sdk/js/src/node.js"
     reader = today.login("reader")
     filled = today.node.data.with_suffix(".filled")
-    if sdk.exists():
-        command = ["node", HERE / "backlog/read.mjs", sdk, *reader, BACKLOG, filled]
-        today.read(*command, first_line="offline")
+    command = ["node", HERE / "backlog/read.mjs", sdk, *reader, BACKLOG, filled]
+    today.read(*command, first_line="offline")
     fill_backlog(today, channel)
     filled.touch()
-    if sdk.exists():
-        today.read(sys.executable, HERE / "backlog/read.py", *reader, BACKLOG)
+    today.read(sys.executable, HERE / "backlog/read.py", *reader, BACKLOG)
     run(release / "bin/client", *reader, channel, today.tail("reader"), BACKLOG)
     today.await_readers()
     today.node.stop()
 
 
 def run_own_tests(release: Path) -> None:
-    """Runs the tests of a release's SDKs, which this changes, on today's nodes."""
-
-    def patch(test: str, old: str, new: str) -> None:
-        path = release / f"sdk/js/test/{test}.test.js"
-        path.write_text(path.read_text().replace(old, new))
-
-    if release.name == "40f098e":
-        # One test shortens the life of signed URLs, so it has to change them too.
-        renewed = '(await response.text()).replaceAll("?grant", `?at=${Date.now()}&grant`)'
-        patch("files", "(await response.json()), valid_ms", f"JSON.parse({renewed}), valid_ms")
-    if release.name in ("40f098e", "ede8f65"):
-        # These SDKs can lose a reply that arrives together with a thread's first page.
-        history = "bob.roost.history(conversation)"
-        shown = f"await shows({history}, ['root', 'one', 'beside'])"
-        patch("applications", "body: 'beside' })\n", f"body: 'beside' }}); {shown}\n")
-        sent = f"await until('sent', () => {history}.value[0]?.reply_count === 2)"
-        patch("applications", "const [again, whole]", f"{sent}; const [again, whole]")
+    """Runs the tests of a release's SDKs on today's nodes."""
     flags = ["--test", "--test-reporter=spec", "--test-force-exit", "--test-concurrency=1"]
     run("node", *flags, *sorted(release.glob("sdk/js/test/*.test.js")), cwd=release / "sdk/js")
-    # A stranger's `not_a_member` revealed that a direct conversation exists. It is `not_found` now.
-    search = release / "sdk/python/tests/test_search.py"
-    search.write_text(search.read_text().replace("NotAMember", "NotFound"))
-    # That test of 40f098e expects the refusal of a ninth download, which is now served.
-    chosen = "not test_transfers_past_a_users_limit_wait_for_their_turn"
-    run(sys.executable, "-m", "pytest", "--quiet", "-k", chosen, cwd=release / "sdk/python")
+    run(sys.executable, "-m", "pytest", "--quiet", cwd=release / "sdk/python")
 
 
-def upgrade(release: Path, *, has_replicas: bool) -> None:
+def upgrade(release: Path) -> None:
     """Replaces a release's nodes by today's."""
     os.environ["ROOST_RELEASED"] = str(release / "bin/roost")
-    tests = "upgrade::" if has_replicas else "upgrade::nodes_of_a_release"
-    command = [os.environ["PROCESS_TESTS"], "--ignored", "--test-threads=1", "--show-output", tests]
+    flags = ["--ignored", "--test-threads=1", "--show-output"]
+    command = [os.environ["PROCESS_TESTS"], *flags, "upgrade::"]
     done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
     print(done.stdout, flush=True)
     assert re.search(r"test result: ok\. [1-9]", done.stdout), "the upgrade tests failed"
-    nodes = ["--nodes=4", "--replicas=1"] if has_replicas else []
+    nodes = ["--nodes=4", "--replicas=1"]
     faults = ["--faults=upgrade,kill", "--time=20s", "--seed", os.environ["SEED"]]
     programs = ["--binary", default_binary(), "--before", release / "bin/roost"]
     run(os.environ["JEPSEN"], "run", *programs, *nodes, *faults, "--out", os.environ["OUT"])
@@ -206,7 +181,6 @@ def main() -> None:
     parser.add_argument("release", type=Path, help="the folder that tests/released/build made")
     parser.add_argument("--quick", action="store_true", help="without its SDKs' own tests")
     options = parser.parse_args()
-    has_replicas = options.release.name not in ("26d5d2e", "ffa86b3")
     with tempfile.TemporaryDirectory() as folder:
         release = shutil.copytree(options.release, Path(folder) / options.release.name)
         # As at the root of its checkout, for the adapter of its scripts.
@@ -217,12 +191,11 @@ def main() -> None:
         for step in read_queue, read_backlog:
             with Today(Path(folder) / step.__name__) as today:
                 step(today, release)
-        if (release / "sdk").exists():
-            script = release / "tests/sdk/run.py"
-            run(sys.executable, script, "python", "javascript", "--only", "all-at-once")
-        if has_replicas and not options.quick:
+        script = release / "tests/sdk/run.py"
+        run(sys.executable, script, "python", "javascript", "--only", "all-at-once")
+        if not options.quick:
             run_own_tests(release)
-        upgrade(release, has_replicas=has_replicas)
+        upgrade(release)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """Records the fixtures of tests/processes/released_features.rs with a released binary.
 
     tests/released/build RELEASE FOLDER
-    PYTHONPATH=tests python3 -B tests/released/record_features.py RELEASE FOLDER/bin/roost
+    PYTHONPATH=tests python3 -B -m released.record_features RELEASE FOLDER/bin/roost
 
 Needs `weed` and `rclone`, from conda-forge. data/RELEASE-ENGINE.tar.gz gets:
 
@@ -17,8 +17,10 @@ Needs `weed` and `rclone`, from conda-forge. data/RELEASE-ENGINE.tar.gz gets:
     export/        an export at the end, with files
     logouts.json   the logout keys of gus's two devices, one from each half
     erasure.json   the node's erasure status, after one pass
+    access.json    tokens that are valid, tokens that are revoked, and unused invitations
 
-The archives of ede8f65 have nothing after imports/, and no features of state machine versions
+The archives of 3e61fdae lack access.json, and all else of record_access.py.
+Those of ede8f65 have nothing after imports/, and no features of state machine versions
 above 15. Those of 40f098e also have no bucket, imports or messages with a lifetime.
 """
 
@@ -38,10 +40,12 @@ from harness.seaweed import Seaweed
 from harness.wire import Api, Device, Json
 from launcher import suspended
 
+from released.record_access import Access, Provider, write_governed
+
 HERE = Path(__file__).resolve().parent
 CONTENTS = [
     *("node", "backups", "full.json", "latest.json", "bucket", "imports"),
-    *("encrypted", "export", "logouts.json", "erasure.json"),
+    *("encrypted", "export", "logouts.json", "erasure.json", "access.json"),
 ]
 #: With the owner and the reader, just enough for a stream.
 CHANNEL_MEMBERS = [f"m{number}" for number in range(5_000)]
@@ -314,7 +318,8 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
     erase(api)
     replica = Node(node.binary, folder / "replica", *TIMERS)
     node.invite(replica, "--replica")
-    api.call("PUT", "/v1/policies", {"edits": "writers"})
+    api.call("PUT", "/v1/policies", {"edits": "writers", "directory": "anyone"})
+    access = Access(node)
     set_bucket(api, "first", after_ms=0, encrypt=encrypt)
     channel = create(api, "channel", "news", ["ann", "bob"])
     for first in range(0, len(CHANNEL_MEMBERS), 1_000):
@@ -345,6 +350,8 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
     def write_half(half: str) -> list[str]:
         """Returns the paths that show everything so far."""
         paths.extend(write(api, half, channel, file_bytes))
+        paths.extend(write_governed(api, half))
+        paths.extend(access.write(half))
         paths.extend(import_group(node, half))
         paths.extend(import_corrections(node, half))
         paths.extend(import_restrictions(node, half))
@@ -377,6 +384,7 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
     (folder / "export").mkdir()
     node.run("export", "--out", folder / "export/all.jsonl.gz")
     (folder / "logouts.json").write_text(json.dumps(logout_keys))
+    (folder / "access.json").write_text(json.dumps(access.recorded))
     (folder / "erasure.json").write_text(json.dumps(api.call("GET", "/v1/erasure")))
     with stalled_relocation(node, bucket, "third"):
         node.kill()
@@ -391,6 +399,7 @@ def main() -> None:
     """Writes an archive for each engine."""
     release, program = sys.argv[1:]
     binary = Path(program)
+    Provider.start()
     for engine in ("fjall", "sled"):
         with tempfile.TemporaryDirectory() as folder:
             bucket = Seaweed(Path(folder) / "seaweed")

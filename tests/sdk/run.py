@@ -32,7 +32,7 @@ from play import ScriptRunner  # noqa: E402
 from play_rules import RuleScriptRunner  # noqa: E402
 
 SDK = HERE.resolve().parent.parent / "sdk"
-KOTLIN_RUN = os.environ.get("ROOST_KOTLIN_RUN") or str(SDK / "kotlin/build/run")
+KOTLIN_RUN = str(SDK / "kotlin/build/run")
 # The JVM's flags shorten its start.
 KOTLIN = [KOTLIN_RUN, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 ADAPTERS = {

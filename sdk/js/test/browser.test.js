@@ -329,7 +329,7 @@ nightly(
   },
 )
 
-for (const release of variants('releases', ['3e61fdae', 'ede8f65', '40f098e', 'ffa86b3'])) {
+for (const release of variants('releases', ['41973fce', '3e61fdae', 'ede8f65', '40f098e', 'ffa86b3'])) {
   test(`the history and outbox that release ${release} stored show without a network, and go on`, async (test) => {
     const [olga, pete] = [`olga-${release}`, `pete-${release}`]
     const context = await person(test)
