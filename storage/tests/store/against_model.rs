@@ -3,7 +3,7 @@
 //! be justified.
 //!
 //! In reading order: `rig` (the steps of a run), `compare`, `files`, `application`, `readers`, `jobs`, `plan` (how steps are drawn),
-//! `cases` (seeds, replay and shrinking), `rare` (fixed runs).
+//! `cases` (seeds, replay and shrinking), `rare` (fixed runs), `released` (recorded runs).
 
 mod rig;
 mod compare;
@@ -15,6 +15,7 @@ mod jobs;
 mod plan;
 mod cases;
 mod rare;
+mod released;
 
 use roost_generator::{Burst, Kind};
 use roost_storage::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TRIMS, REPORT_KEPT_MS};

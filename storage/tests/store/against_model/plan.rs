@@ -13,6 +13,7 @@ use roost_storage::store::{EvictionSurvey, MetadataKey, NEWEST_VERSION};
 
 use super::jobs::Job;
 use super::rig::{Harness, Setup, Step};
+use crate::support::Entry;
 
 const DAY_MS: i64 = DEDUP_WINDOW_MS as i64;
 /// The step limit that detects a non-terminating scan.
@@ -37,15 +38,31 @@ impl<'a> Plan<'a> {
         let generator = Generator::new(rng.number(), options);
         let older = 1 + rng.below(u64::from(NEWEST_VERSION - 1)) as u32;
         let version = rng.weighted(&[(6, NEWEST_VERSION), (1, NEWEST_VERSION - 1), (2, older)]);
-        let mut plan = Self {
-            harness: Harness::new(setup),
-            generator,
-            clock_jumps: rng.chance(40),
-            rng,
-            steps,
-        };
+        Self::with(generator, rng, version, setup, steps)
+    }
+
+    /// Starts a run that keeps its version until it is upgraded.
+    pub(super) fn under(version: u32, seed: u64, setup: &Setup, steps: &'a mut Vec<Step>) -> Self {
+        let mut rng = Rng::new(seed);
+        let options = Options { users: 4, large: 1, state_version: version, ..Options::default() };
+        Self::with(Generator::new(rng.number(), options), rng, version, setup, steps)
+    }
+
+    fn with(
+        generator: Generator,
+        mut rng: Rng,
+        version: u32,
+        setup: &Setup,
+        steps: &'a mut Vec<Step>,
+    ) -> Self {
+        let clock_jumps = rng.chance(40);
+        let mut plan = Self { harness: Harness::new(setup), generator, clock_jumps, rng, steps };
         plan.apply(1_000 * DAY_MS, vec![Command::Rules { version }]);
         plan
+    }
+
+    pub(super) fn log(&self) -> &[Entry] {
+        &self.harness.node().log
     }
 
     pub(super) fn finish(mut self) {
