@@ -100,8 +100,8 @@ spec:
               valueFrom: {resourceFieldRef: {resource: limits.memory}}
             - {name: ROOST_DATA, value: /data/roost}
             - {name: ROOST_KEYS, value: /keys}
-            - {name: ROOST_LISTEN, value: "0.0.0.0:7070"}
-            - {name: ROOST_PEER_LISTEN, value: "0.0.0.0:7071"}
+            - {name: ROOST_LISTEN, value: "[::]:7070"}
+            - {name: ROOST_PEER_LISTEN, value: "[::]:7071"}
             - {name: ROOST_ADVERTISE, value: "$(POD_NAME).roost.$(POD_NAMESPACE).svc:7070"}
             - {name: ROOST_PEERS, value: "1=roost-1.roost:7071,2=roost-2.roost:7071,3=roost-3.roost:7071"}
             # A pod that lost its volume rejoins under a new node ID, replacing its former member.

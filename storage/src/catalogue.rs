@@ -277,6 +277,11 @@ pub(crate) enum Kind {
     Binding = 147,
     BoundUser = 148,
     Invitations = 149,
+    FormerAnswer = 170,
+    FieldVersions = 171,
+    OlderOwnUnread = 172,
+    FileHolder = 173,
+    HolderMigration = 174,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

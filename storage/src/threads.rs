@@ -173,6 +173,10 @@ pub(crate) fn forget(
     if old.has_stopped_streaming() {
         metadata::put(tx, messages::keys::stopped(conversation, old.seq), None)?;
     }
+    if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+        messages::regeneration::forget(tx, conversation, old)?;
+        messages::conflicts::forget(tx, conversation, old)?;
+    }
     IndexEntries::of(old).map_or(Ok(()), |index_entries| index_entries.set(tx, conversation, false))
 }
 

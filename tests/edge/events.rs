@@ -334,6 +334,29 @@ async fn a_webhook_gets_everything_in_order_though_receiver_and_leader_fail() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn setting_a_webhook_again_ends_its_wait() {
+    let calls = Arc::new(Mutex::new(0));
+    let unavailable = async |State(calls): State<Arc<Mutex<u64>>>| {
+        *calls.lock() += 1;
+        (StatusCode::SERVICE_UNAVAILABLE, [("retry-after", "300")])
+    };
+    let receiver = axum::routing::post(unavailable).with_state(calls.clone());
+    let (cluster, _) = cluster_with_webhook(receiver, json!({})).await;
+    let (leader, follower) = (cluster.node(0), cluster.node(1));
+    send_numbered(&mut follower.client("alice", "phone").await, 1).await;
+    let url = eventually("the webhook waits", async || {
+        let listed = leader.admin_request("GET", "/v1/webhooks", None).await;
+        let webhook = &listed["webhooks"][0];
+        webhook["next_try_ms"].is_u64().then(|| webhook["url"].clone()).ok_or(listed.clone())
+    })
+    .await;
+    let before = *calls.lock();
+    let again = Some(json!({ "url": url }));
+    follower.http("PUT", "/v1/webhooks/shop", Some(&follower.admin()), again).await;
+    eventually("it is called again", async || *calls.lock() > before).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_webhook_that_cannot_be_called_says_why_and_harms_nobody() {
     let node = TestNode::start().await;
     feed_cursor(&node).await;

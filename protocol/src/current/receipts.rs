@@ -54,6 +54,8 @@ request! {
         applied: optional_number,
         /// Only in the conversations with this label.
         label: label,
+        /// With `false`, leaves out the conversations whose notifications are off.
+        muted: optional_flag,
     }
 }
 
@@ -62,7 +64,7 @@ request! {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct UnreadCount {
-    /// Messages, in all conversations together.
+    /// Messages, in all conversations that are not hidden. One that is marked as unread counts as at least 1.
     pub unread: u64,
     /// The log index that the node had applied.
     #[serde(default)]

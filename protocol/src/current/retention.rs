@@ -101,7 +101,8 @@ crate::impl_schema!(
         )
 );
 
-/// Changes a conversation's retention, including for existing messages.
+/// Changes a conversation's retention, including for existing messages. A user of a direct conversation shortens it only for
+/// later ones.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]

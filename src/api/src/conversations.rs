@@ -295,7 +295,7 @@ pub struct SendRequest {
     /// Whether its text follows by `append`, until an edit brings all of it. The body may then be left out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub streaming: bool,
-    /// With `thread`: earlier messages stay unread for the sender.
+    /// Has no effect: a send never marks earlier messages as read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_unread: bool,
     /// Its files, which the sender uploaded or can see. With any, the body may be left out.

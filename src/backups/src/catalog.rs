@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::dates;
 use super::list::{COMPLETE, PENDING};
-use super::name::{NO_CLUSTER, Name, Origin, are_related, backup_of_keys, name_of_keys};
+use super::name::{NO_CLUSTER, Name, Origin, SCHEDULED, are_related, backup_of_keys, name_of_keys};
 
 /// Tolerated clock skew: a new file is dated after another cluster's file that is at most this far in the future.
 const MAX_CLOCK_SKEW_MS: u64 = 10_000;
@@ -302,16 +302,23 @@ impl Catalog {
         own.or_else(newest).map(String::as_str)
     }
 
-    /// The files of a cluster's chains that are older than its newest `keep`. Only files whose mark `is_own` count.
-    /// Parts come first, the newest first, so that an interrupted removal leaves no gap.
+    /// The files of a cluster's scheduled chains that are older than its newest `keep`. Only files whose mark `is_own` count.
+    /// Any other full backup stays, with its log up to the next one. Parts come first, the newest first, so that an interrupted removal leaves no gap.
     pub fn expired(&self, cluster: &str, is_own: impl Fn(Mark) -> bool, keep: usize) -> Vec<&Name> {
         let own = self.files.iter().filter(|file| {
             file.origin.as_ref().is_some_and(|it| it.cluster == cluster && is_own(it.mark))
         });
         let (parts, fulls): (Vec<_>, Vec<_>) = own.partition(|file| file.is_part);
-        let (old, kept) = fulls.split_at(fulls.len().saturating_sub(keep.max(1)));
+        let labels =
+            BTreeSet::from_iter(self.others.iter().filter_map(|it| it.strip_suffix(SCHEDULED)));
+        let (scheduled, manual): (Vec<_>, Vec<_>) =
+            fulls.into_iter().partition(|full| labels.contains(&*full.text));
+        let (old, kept) = scheduled.split_at(scheduled.len().saturating_sub(keep.max(1)));
+        let of_manual = manual.iter().flat_map(|full| self.section(full).parts);
+        let of_manual = BTreeSet::from_iter(of_manual.map(|part| &part.text));
         let is_needed = |part: &Name| {
             kept.is_empty()
+                || of_manual.contains(&part.text)
                 || kept.iter().any(|full| part.order() > full.order() || part.end() > full.end())
         };
         parts.into_iter().rev().filter(|part| !is_needed(part)).chain(old.iter().copied()).collect()
@@ -421,7 +428,9 @@ mod tests {
     fn parts_that_were_saved_during_a_full_backup_belong_to_it() {
         let files = [full(A, 30, 15), part(A, 20, 10, 20), part(A, 40, 20, 40)];
         assert_eq!(chosen(&files, None, 99), files);
-        assert!(Catalog::new(files.to_vec()).expired(A, |_| true, 1).is_empty());
+        assert!(
+            Catalog::new([&files[..], &labels(&files)].concat()).expired(A, |_| true, 1).is_empty()
+        );
     }
 
     #[test]
@@ -440,11 +449,31 @@ mod tests {
         assert_eq!(chosen(&upgraded, None, 99)[1..], [&upgraded[3..5], &upgraded[7..]].concat());
     }
 
+    fn labels(files: &[String]) -> Vec<String> {
+        files.iter().map(|file| format!("{file}{SCHEDULED}")).collect()
+    }
+
+    #[test]
+    fn backups_that_the_schedule_did_not_make_neither_count_nor_expire() {
+        let scheduled = two_chains();
+        let manual = [full(A, 5, 5), part(A, 6, 5, 10), full(A, 55, 55), full(A, 56, 56)];
+        let expired = |files: &[&[String]], keep| -> Vec<String> {
+            let catalog = Catalog::new(files.concat());
+            catalog.expired(A, |_| true, keep).into_iter().map(|it| it.text.clone()).collect()
+        };
+        let all = [&scheduled[..], &manual, &labels(&scheduled)];
+        assert!(expired(&all, 2).is_empty());
+        assert_eq!(expired(&all, 1), [&*scheduled[0]], "the part after it spans it");
+        let upgraded = [&scheduled[..], &labels(&scheduled[2..])];
+        assert!(expired(&upgraded, 1).is_empty(), "the older chain keeps its log");
+    }
+
     #[test]
     fn only_the_clusters_own_older_chains_expire() {
         let foreign =
             [full(OTHER, 1, 1), full(RESTORED, 58, 1), untagged(2, "backup"), untagged(3, "log")];
-        let files = [&two_chains()[..], &foreign].concat();
+        let files =
+            [&two_chains()[..], &foreign, &labels(&two_chains()), &labels(&foreign)].concat();
         let catalog = Catalog::new(files.clone());
         let expired = |is_own: fn(Mark) -> bool, keep| -> Vec<&str> {
             catalog.expired(A, is_own, keep).into_iter().map(|it| it.text.as_str()).collect()

@@ -4,12 +4,16 @@ use std::io::Read as _;
 use std::path::Path;
 
 use anyhow::Context as _;
+use roost_cluster::entry_payload;
+use roost_storage::codec;
+use roost_storage::command::Command;
+use roost_storage::files::{FileCommand, LOG_HOLD};
 use roost_storage::limits::MAX_FRAME_BYTES;
 use roost_storage::log::{PartEnds, read_part, read_part_history};
 use roost_storage::model::ShardId;
-use roost_storage::store::Lineage;
+use roost_storage::store::{Lineage, Payload};
 
-use crate::Source;
+use crate::{Outcome, Record, Source};
 
 /// The only shard of this version.
 pub const SHARD: ShardId = ShardId(0);
@@ -48,4 +52,29 @@ pub fn check_part(file: &Source) -> anyhow::Result<(PartEnds, Option<Lineage>)> 
         Ok((ends, history.as_deref().map(Lineage::decode).transpose()?))
     };
     read().with_context(|| format!("{} can't be restored", file.address))
+}
+
+/// Whether a log part has nothing but the clock and the records of the log backup itself.
+///
+/// # Errors
+/// If the file is unreadable or corrupt.
+pub fn is_idle_part(file: &Source) -> anyhow::Result<bool> {
+    let own_records = [Record::about(), Outcome::about_part()];
+    let is_idle_command = |command: &Command| match command.unguarded() {
+        Command::Note { about, .. } => own_records.contains(about),
+        Command::File(FileCommand::Hold { id, .. }) => *id == LOG_HOLD,
+        other => matches!(other, Command::Clock { .. }),
+    };
+    let mut is_idle = true;
+    read_part(file.reader()?, |entry| {
+        is_idle = is_idle
+            && match entry_payload(&entry) {
+                Some(Payload::Batch(bytes)) => {
+                    codec::decode_batch(bytes)?.commands.iter().all(is_idle_command)
+                }
+                _ => false,
+            };
+        Ok(true)
+    })?;
+    Ok(is_idle)
 }

@@ -4,6 +4,7 @@
 //! full backup   roost-TIME-CLUSTER-LIFE-END.backup[.sealed]
 //! log part      roost-TIME-CLUSTER-LIFE-START-END.log[.sealed]
 //! keys          the full backup's name, ending in .keys.sealed
+//! label         the full backup's name and .scheduled: an empty file, which lets the schedule remove it
 //! ```
 //!
 //! A log part is an incremental backup, and `.sealed` means encrypted. `TIME` is UTC, rounded up, so the file has no
@@ -19,6 +20,8 @@ const FULL: &str = ".backup";
 const PART: &str = ".log";
 const SEALED: &str = ".sealed";
 const KEYS: &str = ".keys.sealed";
+/// The ending of the label of a full backup that the schedule made.
+pub const SCHEDULED: &str = ".scheduled";
 /// Hexadecimal digits in a cluster's id.
 const CLUSTER_DIGITS: usize = 12;
 /// The number of those digits that a restored cluster inherits.

@@ -127,6 +127,7 @@ fn attachments() -> String {
         ("Requests that add to one upload", count(roost_storage::files::MAX_UPLOAD_ATTEMPTS), "The oldest ends"),
         ("`Upload-Metadata` that `HEAD` returns", bytes(roost_storage::files::MAX_UPLOAD_METADATA_BYTES), "Of a longer one, only the name and the type"),
         ("Address of the bucket for files", bytes(roost_storage::files::bucket::MAX_BUCKET_URL_BYTES), "`bad_request`"),
+        ("Conversations with a file that its uploader removes", count(roost_storage::files::MAX_CHECKED_CONVERSATIONS), "Above that, only a backend removes it"),
         ("Running backups that hold files", count(roost_storage::files::MAX_BACKUP_HOLDS), ""),
         ("Slowest transfer", min_rate, "A slower one is closed; a resumable upload keeps what arrived"),
     ])
@@ -150,7 +151,6 @@ fn applications() -> String {
         ("Duration of a streaming message", format!("{} minutes", protocol::MAX_STREAMING_MS / 60_000), &streaming),
         ("Filtered pieces of a user at a node", format!("{} a second", service::FILTERED_PIECES_PER_SECOND), "Further ones wait, or get `rate_limited`"),
         ("Concurrent filter calls of a user at a node", count(service::FILTER_CALLS_PER_USER), "Further ones wait"),
-        ("Own messages that `keep_unread` leaves out of an unread count", count(roost_storage::messages::MAX_OWN_UNREAD), "The newest ones"),
         ("All text that is streaming", bytes(service::STREAMING_BYTES), &memory),
         ("`reason` of a report", bytes(protocol::MAX_REASON_BYTES), ""),
         ("Open reports by one user", count(store::MAX_OPEN_REPORTS), ""),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -23,7 +23,7 @@ pub(crate) fn plainly<T: FromStr>(text: &str) -> Result<T, T::Err> {
     plain(text).parse()
 }
 
-/// An address of this machine. `localhost` means 127.0.0.1.
+/// An address of this machine. `localhost` means 127.0.0.1, and `[::]` all addresses, also on a machine without IPv6.
 pub(crate) fn listen_address(text: &str) -> Result<SocketAddr, String> {
     let text = plain(text);
     let local = text.rsplit_once(':').filter(|(host, _)| host.eq_ignore_ascii_case("localhost"));
@@ -31,6 +31,12 @@ pub(crate) fn listen_address(text: &str) -> Result<SocketAddr, String> {
         Some((_, port)) => port.parse().ok().map(|port| (Ipv4Addr::LOCALHOST, port).into()),
         None => text.parse().ok(),
     };
+    let lacks_ipv6 = || UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_err();
+    let address =
+        address.map(|it: SocketAddr| match it.ip() == Ipv6Addr::UNSPECIFIED && lacks_ipv6() {
+            true => (Ipv4Addr::UNSPECIFIED, it.port()).into(),
+            false => it,
+        });
     address.ok_or_else(|| {
         format!(
             "{text:?} is not an IP address with a port; write 127.0.0.1:7070, or 0.0.0.0:7070 \

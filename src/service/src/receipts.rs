@@ -29,7 +29,7 @@ impl Write for MarkRead {
 impl Query for Unread {
     async fn answer(self, by: Reader<'_>) -> Result<UnreadCount, ErrorBody> {
         by.catch_up(self.applied).await?;
-        by.service.reads.unread(by.user, self.label).await
+        by.service.reads.unread(by.user, self).await
     }
 }
 
@@ -96,7 +96,7 @@ impl Reads {
     pub(crate) async fn unread(
         &self,
         user: UserId,
-        label: Option<Label>,
+        Unread { label, muted, .. }: Unread,
     ) -> Result<UnreadCount, ErrorBody> {
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
@@ -107,6 +107,8 @@ impl Reads {
                 shown_ms(view, clock_ms),
             )
         });
-        Ok(build!(UnreadCount { unread: unread.await?, applied }))
+        let sum = unread.await?;
+        let unread = if muted == Some(false) { sum.unmuted } else { sum.all };
+        Ok(build!(UnreadCount { unread, applied }))
     }
 }

@@ -69,8 +69,8 @@ pub struct Send {
     /// Reply in the thread that starts at this message
     #[arg(long, value_name = "SEQUENCE")]
     thread: Option<u64>,
-    /// Leave earlier messages unread for the sender
-    #[arg(long, requires = "thread", conflicts_with = "system")]
+    /// Has no effect: a send never marks earlier messages as read
+    #[arg(long, hide = true)]
     keep_unread: bool,
     /// Send a system message, as a backend does; the sender need not be a member
     #[arg(long, conflicts_with_all = ["to", "file", "stream"])]

@@ -424,8 +424,8 @@ pub(crate) fn without_scheme(address: &str) -> &str {
 /// is reached by the loopback one.
 pub fn reachable(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
-        IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::from([127, 0, 0, 1]),
-        IpAddr::V6(ip) if ip.is_unspecified() => IpAddr::from([0, 0, 0, 0, 0, 0, 0, 1]),
+        // `[::]` accepts both families, and a container may have no `::1`.
+        ip if ip.is_unspecified() => IpAddr::from([127, 0, 0, 1]),
         ip => ip,
     };
     SocketAddr::new(ip, listen.port())
@@ -490,7 +490,7 @@ mod tests {
     #[test]
     fn a_node_on_every_interface_is_reached_by_loopback() {
         assert_eq!(reachable("0.0.0.0:7".parse().unwrap()).to_string(), "127.0.0.1:7");
-        assert_eq!(reachable("[::]:7".parse().unwrap()).to_string(), "[::1]:7");
+        assert_eq!(reachable("[::]:7".parse().unwrap()).to_string(), "127.0.0.1:7");
         assert_eq!(reachable("10.0.0.1:7".parse().unwrap()).to_string(), "10.0.0.1:7");
     }
 }

@@ -423,7 +423,7 @@ commands! { |tx|
         version: LASTING_REPORTS, reach: Users(0), adds: true, retry: Repeats,
         apply: reports::report_message(tx, *report),
     }
-    /// [`Command::Post`] that does not mark earlier messages as read.
+    /// [`Command::Post`] that does not mark earlier messages as read. Since version 22, none does.
     PostKeepingUnread { user: UserId, client_id: ClientId, attempt: Attempt, asked: Option<Fingerprint>, wanted: PostRequest } => {
         version: THREAD_REPLIES, reach: wanted.reach(), adds: true,
         retry: Fingerprinted(asked.unwrap_or_else(|| wanted.fingerprint(user))),

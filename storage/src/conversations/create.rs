@@ -163,7 +163,10 @@ pub(crate) fn create_with_details(
     let new_key = existing.as_ref().filter(|_| is_direct).map(|id| key_after_deletion(tx, id));
     let replaced = new_key.transpose()?.flatten().and_then(|key| Some((existing.take()?, key)));
     let (conversation, existed) = match existing {
-        Some(conversation) => (conversation, true),
+        Some(conversation) => {
+            check_same_pair(tx, &conversation, &params)?;
+            (conversation, true)
+        }
         None => {
             check_not_deleted(tx, params.members.keys())?;
             check_not_blocked(tx, &owner, params.members.keys())?;
@@ -197,6 +200,26 @@ pub(crate) fn create_with_details(
     let outcome = DedupOutcome::Created { conversation: conversation.clone(), existed };
     tx.write(|to| to.record_request(ticket, outcome));
     Ok(Reply::Created { conversation, duplicate: existed })
+}
+
+/// Refuses a key that is another pair's, since the caller would go on to write to strangers.
+fn check_same_pair(
+    tx: &Tx<'_>,
+    id: &ConversationId,
+    requested: &NewConversation,
+) -> Result<(), Refusal> {
+    let is_direct = requested.kind == ConversationKind::Direct;
+    if !tx.ledger.state.since(version::SAFE_DEFAULTS) || !is_direct && !id.is_direct() {
+        return Ok(());
+    }
+    if is_direct
+        && id.is_direct()
+        && MemberLookup::members(tx, id)?.keys().eq(requested.members.keys())
+    {
+        return Ok(());
+    }
+    let reason = "this `key` belongs to a conversation of other users, or of another kind";
+    Err(Rejection::BadRequest(reason.to_owned()).into())
 }
 
 /// An unused key for a direct conversation with a deleted user, which gives its own key to a new one.
@@ -380,6 +403,7 @@ pub(crate) fn insert_conversation(
         existence: Existence::Lasting,
         terms,
         let_go: Released::default(),
+        new_ttl_ms: None,
     };
     Ok(tx.write(|to| {
         let slot = to.create_conversation(id, record);

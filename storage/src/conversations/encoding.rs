@@ -38,11 +38,22 @@ enum StoredExistence {
         terms: Terms,
         existence: Existence,
     },
+    /// Adds the lifetime of new messages. Since version 22.
+    WithNewTtl {
+        new_ttl_ms: u64,
+        let_go: Released,
+        terms: Terms,
+        existence: Existence,
+    },
 }
 
 impl From<StoredConversation> for ConversationRecord {
     fn from(stored: StoredConversation) -> Self {
         let StoredConversation { kind, name, retention, created_at_ms, tail, end } = stored;
+        let new_ttl_ms = match end {
+            StoredExistence::WithNewTtl { new_ttl_ms, .. } => Some(new_ttl_ms),
+            _ => None,
+        };
         let (existence, terms, let_go) = match end {
             StoredExistence::Lasting => (Existence::Lasting, Terms::default(), Released::default()),
             StoredExistence::Deleted => (Existence::Deleted, Terms::default(), Released::default()),
@@ -52,9 +63,12 @@ impl From<StoredConversation> for ConversationRecord {
             StoredExistence::WithPermissions { terms, existence } => {
                 (existence, terms, Released::default())
             }
-            StoredExistence::WithPurged { let_go, terms, existence } => (existence, terms, let_go),
+            StoredExistence::WithPurged { let_go, terms, existence }
+            | StoredExistence::WithNewTtl { let_go, terms, existence, .. } => {
+                (existence, terms, let_go)
+            }
         };
-        Self { kind, name, retention, created_at_ms, tail, existence, terms, let_go }
+        Self { kind, name, retention, created_at_ms, tail, existence, terms, let_go, new_ttl_ms }
     }
 }
 
@@ -70,6 +84,12 @@ impl Serialize for ConversationRecord {
             (true, Existence::Renewed { after }) => StoredExistence::Renewed { after },
             (false, existence) => StoredExistence::WithPermissions { terms, existence },
         };
+        let end = self.new_ttl_ms.map_or(end, |new_ttl_ms| StoredExistence::WithNewTtl {
+            new_ttl_ms,
+            let_go,
+            terms,
+            existence,
+        });
         let mut stored = serializer.serialize_struct("ConversationRecord", 6)?;
         stored.serialize_field("kind", &self.kind)?;
         stored.serialize_field("name", &self.name)?;

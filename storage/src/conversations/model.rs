@@ -44,6 +44,8 @@ pub struct ConversationRecord {
     pub terms: Terms,
     /// The prefix of its history that retention or eviction has purged.
     pub let_go: Released,
+    /// The lifetime that new messages get, in milliseconds: a user's shorter retention in a direct conversation.
+    pub new_ttl_ms: Option<u64>,
 }
 
 /// A conversation's lifecycle state. The first two variants match the first release's stored flag.

@@ -10,7 +10,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use super::model::{FileId, Upload};
-use super::{attempts, backups, gc_index, removal, uploads};
+use super::{attempts, backups, gc_index, protection, removal, uploads};
 use crate::command::{Actor, Reply};
 use crate::model::UserId;
 use crate::store::tx::{Refusal, Tx};
@@ -44,7 +44,7 @@ pub enum FileCommand {
     Hold { id: u64, entries: RangeInclusive<u64>, ttl_ms: u64 },
     /// Internal: ends expired holds, and erases those of these deleted files that no hold needs.
     ReleaseKept { files: Vec<FileId> },
-    /// Migration: indexes the next files and delivered messages from before this version.
+    /// Migration: adds the next files, delivered messages and holders to the indexes that they predate.
     Index,
 }
 
@@ -73,7 +73,10 @@ impl FileCommand {
             Self::EvictUnsent { files } => removal::evict_unsent(tx, &files),
             Self::Hold { id, entries, ttl_ms } => backups::hold(tx, id, entries, ttl_ms),
             Self::ReleaseKept { files } => backups::release(tx, &files),
-            Self::Index => gc_index::backfill_index(tx),
+            Self::Index => {
+                protection::backfill(tx)?;
+                gc_index::backfill_index(tx)
+            }
         }
     }
 }

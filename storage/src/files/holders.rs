@@ -9,7 +9,7 @@ use super::limits::{DELIVERED_FILE_MS, FILES_PER_STEP, MAX_FILES_PER_MESSAGE};
 use super::model::{Attachment, Delivered, FileId, FileRecord, FileRef, Files, Keeping};
 use super::query::FileLookup as _;
 use super::uploads::{no_file, put_record};
-use super::{bucket, gc_index, keys, removal, uploads};
+use super::{bucket, gc_index, keys, protection, removal, uploads};
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
 use crate::governance::{GovernanceLookup as _, Permission};
@@ -132,8 +132,12 @@ pub(crate) fn look_up_attachments(
     let Files::Asked(requested) = files else { return };
     let _ = tx.metadata_at(&keys::message(id, seq));
     for file in requested.iter().take(MAX_FILES_PER_MESSAGE) {
-        let _ = require_attachable(tx, Some(sender), file);
-        if tx.controls(id).is_ok_and(|it| it.who(Permission::Recall).is_some()) {
+        let attachment = require_attachable(tx, Some(sender), file);
+        if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+            for shown in protection::shown(attachment.ok().as_slice()) {
+                let _ = tx.metadata_at(&keys::holder(shown, id, seq));
+            }
+        } else if tx.controls(id).is_ok_and(|it| it.who(Permission::Recall).is_some()) {
             let _ = removal::is_protected(tx, file.id);
         }
         if let Ok(Some(old)) = tx.file_metadata(&keys::unheld(file.id)) {
@@ -154,6 +158,7 @@ pub(crate) fn hold_all(
 ) -> Result<(), Fault> {
     if !files.attached().is_empty() {
         gc_index::list(tx, keys::message(id, seq))?;
+        protection::index(tx, (id, seq), protection::shown(files.attached()), true)?;
     }
     files.attached().iter().try_for_each(|file| {
         hold(tx, file.id)?;
@@ -171,6 +176,7 @@ pub(crate) fn release_all(
         return Ok(());
     }
     metadata::put(tx, keys::message(id, message.seq), None)?;
+    protection::index(tx, (id, message.seq), protection::shown(message.files()), false)?;
     let unreferenced_state = match corrections::is_discarded(tx, id, message.seq)? {
         true => Keeping::Unsent(tx.now_ms().saturating_add(super::UNSENT_FILE_MS)),
         false => Keeping::Over,
@@ -205,6 +211,9 @@ pub(crate) fn release_oldest(
     }
     let key = keys::delivered(id, message.seq);
     metadata::put(tx, keys::message(id, message.seq), None)?;
+    // A delivered message names its files without their thumbnails. An upgrade may not have indexed it yet.
+    protection::index(tx, (id, message.seq), protection::shown(message.files()), false)?;
+    protection::index(tx, (id, message.seq), delivered.files.iter().copied(), true)?;
     gc_index::list(tx, gc_index::delivered_key(&key, &delivered))?;
     put_value(tx, keys::sent_delivered(&message.sender, &key), Some(&()))?;
     put_value(tx, key, Some(&delivered))
@@ -262,6 +271,8 @@ fn remove_delivered(tx: &mut Tx<'_>, key: &[u8], delivered: &Delivered) -> Resul
     metadata::put(tx, gc_index::delivered_key(key, delivered), None)?;
     metadata::put(tx, key.to_vec(), None)?;
     gc_index::reindex_deleted(tx, key)?;
+    let (id, seq) = keys::delivered_message(key)?;
+    protection::index(tx, (&id, seq), delivered.files.iter().copied(), false)?;
     delivered.files.iter().try_for_each(|id| release(tx, *id))
 }
 
@@ -296,6 +307,8 @@ pub(crate) fn set_picture(
     }
     picture.map_or(Ok(()), |id| hold(tx, id))?;
     old.map_or(Ok(()), |id| release(tx, id))?;
+    protection::index_picture(tx, &key, old, false)?;
+    protection::index_picture(tx, &key, picture, true)?;
     put_value(tx, key, picture.as_ref())
 }
 

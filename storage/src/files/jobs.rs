@@ -5,7 +5,7 @@ use super::backups::Holds;
 use super::limits::FILES_PER_STEP;
 use super::model::Delivered;
 use super::query::decode;
-use super::{FileCommand, gc_index, keys};
+use super::{FileCommand, gc_index, keys, protection};
 use crate::catalogue::Kind;
 use crate::command::Command;
 use crate::model::ConversationId;
@@ -164,9 +164,8 @@ impl View<'_> {
         commands.extend(
             files.chunks(FILES_PER_STEP).map(|chunk| Command::DropFiles { files: chunk.to_vec() }),
         );
-        commands.extend(
-            gc_index::migration(self)?.flatten().map(|_| Command::File(FileCommand::Index)),
-        );
+        let migration = gc_index::migration(self)?.flatten().or(protection::migration(self)?);
+        commands.extend(migration.map(|_| Command::File(FileCommand::Index)));
         if commands.is_empty() {
             (empty_ranges.to_index, empty_ranges.to_ms) = (applied, now_ms);
         }

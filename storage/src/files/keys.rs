@@ -6,7 +6,7 @@ use super::model::FileId;
 use crate::Fault;
 use crate::catalogue::Kind;
 use crate::model::{ClientId, ConversationId, UserId};
-use crate::store::keys::{Parts, all_of, key_for, malformed, with_number};
+use crate::store::keys::{Parts, all_of, key_for, malformed, push_id, with_number};
 
 fn with_id(mut prefix: Vec<u8>, id: FileId) -> Vec<u8> {
     prefix.extend_from_slice(&id.0);
@@ -120,6 +120,11 @@ pub(crate) fn conversation_picture(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::Picture, "c", id.as_str())
 }
 
+/// The prefix of the `conversation_picture` keys.
+pub(super) fn conversation_pictures() -> Vec<u8> {
+    key_for(Kind::Picture, "c", "")
+}
+
 /// The prefix of all profile and conversation picture keys.
 pub(super) fn all_pictures() -> Vec<u8> {
     all_of(Kind::Picture)
@@ -163,4 +168,23 @@ pub(super) fn quota(user: &UserId) -> Vec<u8> {
 /// Indexes a deleted file by the backup hold that retains it, and by the log entry that completed its upload.
 pub(super) fn retained_by_hold(hold: u64, completed: u64, id: FileId) -> Vec<u8> {
     with_id(index_entry(Kind::KeptByHold, hold, &completed.to_be_bytes()), id)
+}
+
+/// Records that a message shows a file.
+pub(crate) fn holder(file: FileId, id: &ConversationId, seq: u64) -> Vec<u8> {
+    let mut key = holders_of(file);
+    push_id(&mut key, id.as_str());
+    with_number(key, seq)
+}
+
+/// The prefix of the `holder` keys for a file.
+pub(super) fn holders_of(file: FileId) -> Vec<u8> {
+    of_file(Kind::FileHolder, file)
+}
+
+/// The conversation that such a key names.
+pub(super) fn holding_conversation(key: &[u8]) -> Result<ConversationId, Fault> {
+    let start = root(Kind::FileHolder).len() + size_of::<FileId>() + 1;
+    let end = key.len().saturating_sub(size_of::<u64>());
+    crate::store::keys::id(key.get(start..end).ok_or_else(malformed)?)
 }

@@ -32,3 +32,5 @@ pub const MAX_UPLOAD_METADATA_BYTES: usize = 4_096;
 pub const UNSENT_GRACE_MS: u64 = 60_000;
 /// Maximum concurrent backups that protect files from deletion, besides the scheduled log backup.
 pub const MAX_BACKUP_HOLDS: usize = 16;
+/// A user cannot remove a file that is in more conversations than this, since the removal checks each.
+pub const MAX_CHECKED_CONVERSATIONS: usize = 1_000;

@@ -9,6 +9,7 @@ pub(crate) mod uploads;
 mod attempts;
 pub(crate) mod holders;
 pub(crate) mod removal;
+pub(crate) mod protection;
 pub(crate) mod backups;
 pub mod bucket;
 pub(crate) mod query;
@@ -22,9 +23,9 @@ pub use self::command::FileCommand;
 pub use self::jobs::FileSearch;
 pub use self::limits::{
     DELIVERED_FILE_MS, DROPPED_PARTS, FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_BACKUP_HOLDS,
-    MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND,
-    MAX_UPLOAD_ATTEMPTS, MAX_UPLOAD_METADATA_BYTES, STALLED_UPLOAD_MS, UNSENT_FILE_MS,
-    UNSENT_GRACE_MS, UPLOAD_LEASE_MS,
+    MAX_CHECKED_CONVERSATIONS, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES,
+    MAX_PARTS, MAX_PARTS_PER_COMMAND, MAX_UPLOAD_ATTEMPTS, MAX_UPLOAD_METADATA_BYTES,
+    STALLED_UPLOAD_MS, UNSENT_FILE_MS, UNSENT_GRACE_MS, UPLOAD_LEASE_MS,
 };
 pub use self::lists::{ConversationFiles, FileSpace};
 pub use self::model::{

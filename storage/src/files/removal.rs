@@ -4,12 +4,11 @@
 //!
 //! Terminology: `goes` means that eviction is enabled.
 
-use super::keys;
 use super::limits::{FILES_PER_STEP, UNSENT_FILE_MS, UNSENT_GRACE_MS};
 use super::model::{Attachment, FileId, FileRecord, Keeping};
 use super::query::FileLookup as _;
 use super::uploads::{self, no_file, put_record};
-use crate::Fault;
+use super::{keys, protection};
 use crate::catalogue::Kind;
 use crate::command::{Actor, Rejection, Reply};
 use crate::model::UserId;
@@ -18,14 +17,19 @@ use crate::store::apply::check_size;
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::put_value;
 use crate::store::tx::{Refusal, Tx};
+use crate::{Fault, version};
 
 pub(super) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply, Refusal> {
     let is_allowed =
         |record: &FileRecord| actor.user().is_none_or(|user| record.owner.as_ref() == Some(user));
     let record = tx.live_file(id)?.filter(is_allowed).ok_or_else(no_file)?;
-    if actor.user().is_some() && is_protected(tx, id)? {
-        let reason = "this file was sent where its sender cannot recall it";
-        return Err(Rejection::Forbidden(reason.to_owned()).into());
+    if let Some(user) = actor.user() {
+        if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+            protection::check_removal(tx, user, &record)?;
+        } else if is_protected(tx, id)? {
+            let reason = "this file was sent where its sender cannot recall it";
+            return Err(Rejection::Forbidden(reason.to_owned()).into());
+        }
     }
     if let Keeping::Held(holders) = record.keeping {
         put_value(tx, keys::of_file(Kind::RemovedFile, id), Some(&holders))?;
@@ -34,7 +38,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply
     uploads::drop_files(tx, record.upload.file.thumbnail.as_slice())
 }
 
-/// Leaves the removal of a sender's own files to backends.
+/// Under version 21, leaves the removal of a sender's own files to backends.
 pub(crate) fn protect(tx: &mut Tx<'_>, sender: &UserId, files: &[Attachment]) -> Result<(), Fault> {
     for file in files {
         if tx.any_file(file.id)?.is_some_and(|record| record.owner.as_ref() == Some(sender)) {

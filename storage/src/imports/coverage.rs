@@ -49,9 +49,13 @@ statuses! {
     ExportStatus::Omitted("reports") => [
         Report, LastReport, ReportByReporter, ReportBySubject;
     ]
-    ExportStatus::Omitted("which files their uploaders may no longer remove") => [
-        ProtectedFile;
+    ExportStatus::Derived => [
+        ProtectedFile, FileHolder, HolderMigration, FieldVersions, OlderOwnUnread;
     ]
+    ExportStatus::Omitted("the former text of an answer that is being regenerated") => [
+        FormerAnswer;
+    ]
+    ExportStatus::Omitted("the lifetime of new messages that a user has set in a direct conversation") => [;]
     ExportStatus::Omitted("last-seen times") => [
         LastSeen;
     ]

@@ -1,5 +1,5 @@
 //! Imports and exports restrictions: users' suspensions, sign-outs, quotas and deletions, and
-//! former members' mutes and cleared history.
+//! former members with their mutes and cleared history.
 
 use std::collections::BTreeSet;
 
@@ -14,6 +14,7 @@ use crate::command::Reply;
 use crate::conversations::Terms;
 use crate::files::FileCommand;
 use crate::governance::{Controls, GovernanceLookup as _};
+use crate::members::Stay;
 use crate::members::query::MemberLookup as _;
 use crate::members::rights::Rights as _;
 use crate::messages::send::record_outsider;
@@ -27,7 +28,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::users::Deletion;
 use crate::users::access::{self, AccessLookup as _};
 use crate::users::query::DeletionLookup as _;
-use crate::{Fault, members, messages, users};
+use crate::{Fault, members, messages, users, version};
 
 pub(super) fn restrict(
     tx: &mut Tx<'_>,
@@ -137,6 +138,10 @@ pub(super) fn add_former(
         }
         let slot = tx.conversation_slot(id)?;
         record_outsider(tx, user, (id, slot))?;
+        if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+            // It keeps a sign-in from adding the user again.
+            members::stays::put_stay(tx, id, user, Stay { after: 0, to: Some(0) })?;
+        }
         if *muted_until_ms > tx.now_ms() {
             metadata::put_value(tx, members::keys::muted(id, user), Some(muted_until_ms))?;
         }
@@ -216,7 +221,7 @@ impl View<'_> {
         entries.into_iter().map(read).collect()
     }
 
-    /// The next users with a mute, or with history that they cleared before they left. Some may be members.
+    /// The next former members, with their restrictions. Some may be members.
     pub fn restricted_members(
         &self,
         id: &ConversationId,
@@ -224,7 +229,11 @@ impl View<'_> {
         limit: usize,
     ) -> Result<Vec<FormerMember>, Fault> {
         let mut users = BTreeSet::<UserId>::new();
-        for prefix in [members::keys::muted_in(id), members::keys::cleared_in(id)] {
+        for prefix in [
+            members::keys::muted_in(id),
+            members::keys::cleared_in(id),
+            members::keys::stays_in(id),
+        ] {
             let after = [&prefix, after.map_or("", UserId::as_str).as_bytes()].concat();
             for entry in self.metadata_after(prefix, &after, limit)? {
                 users.insert(metadata::with_trailing_id(entry)?.0);

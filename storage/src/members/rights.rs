@@ -16,7 +16,7 @@ use crate::conversations::{ConversationKind, ConversationRecord, Terms};
 use crate::files::Files;
 use crate::governance::{Allowed, Controls, GovernanceLookup, Permission};
 use crate::imports::record::check_not_held;
-use crate::messages::{Extras, Progress};
+use crate::messages::{Extras, Message, Progress};
 use crate::model::{ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::relations::{Contact, RelationLookup as _};
@@ -145,11 +145,12 @@ pub(crate) trait Rights: Metadata + Direct {
         user: &UserId,
         id: &ConversationId,
         now_ms: u64,
+        by_backend: bool,
     ) -> Result<Option<Rejection>, Fault> {
         let Some(record) = self.conversation(id)?.filter(|record| !record.is_deleted()) else {
             return Ok(Some(Rejection::NotFound("conversation".to_owned())));
         };
-        let context = DecisionContext { now_ms, checks_all_permissions: true, by_backend: false };
+        let context = DecisionContext { now_ms, checks_all_permissions: true, by_backend };
         match self.permit(Some(user), (id, &Head::from(&record)), Action::Write, context) {
             Ok(_) => Ok(None),
             Err(Refusal::Rejected(rejection)) => Ok(Some(rejection)),
@@ -164,7 +165,7 @@ pub(crate) trait Rights: Metadata + Direct {
             Ground::Shared(other, id) => {
                 self.membership(user, id)?.is_some() && self.membership(other, id)?.is_some()
             }
-            Ground::Writer(id) => self.write_refusal(user, id, now_ms)?.is_none(),
+            Ground::Writer(id) => self.write_refusal(user, id, now_ms, false)?.is_none(),
             Ground::Registered(device, at_ms) => {
                 self.device(user, device)?.is_some_and(|it| it.registered_at_ms == *at_ms)
             }
@@ -225,6 +226,20 @@ pub(crate) fn permit_revision(
         return Ok(());
     }
     Err(forbidden("this message is somebody else's"))
+}
+
+/// Refuses a member who changes what the application has said in that member's name. The owner and admins still recall it.
+pub(crate) fn permit_system_revision(
+    tx: &Tx<'_>,
+    role: Role,
+    message: &Message,
+    action: Action,
+) -> Result<(), Refusal> {
+    let is_users = tx.ledger.state.since(version::SAFE_DEFAULTS) && !tx.ledger.by_backend;
+    if is_users && message.is_system() && !(role.runs() && action == Action::Recall) {
+        return Err(forbidden("only the backend changes a `system` message"));
+    }
+    Ok(())
 }
 
 pub(crate) fn decision_context(tx: &Tx<'_>) -> DecisionContext {
@@ -398,6 +413,20 @@ impl View<'_> {
         id: &ConversationId,
         now_ms: u64,
     ) -> Result<Option<Rejection>, Fault> {
-        self.write_refusal(user, id, now_ms.max(self.now_ms()))
+        self.why_not_write_as(user, id, now_ms, false)
+    }
+
+    /// Like [`Self::why_not_write`], perhaps for a backend that acts in the user's name with its own permissions.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn why_not_write_as(
+        &self,
+        user: &UserId,
+        id: &ConversationId,
+        now_ms: u64,
+        by_backend: bool,
+    ) -> Result<Option<Rejection>, Fault> {
+        self.write_refusal(user, id, now_ms.max(self.now_ms()), by_backend)
     }
 }

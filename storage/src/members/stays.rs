@@ -83,7 +83,7 @@ pub(crate) fn forget_member(
         metadata::put(tx, notifications::keys::mentions_only(conversation, user), None)?;
     }
     if tx.ledger.state.since(version::THREAD_REPLIES) {
-        metadata::put(tx, messages::keys::own_unread(user, conversation), None)?;
+        messages::own_unread::forget(tx, (user, conversation))?;
     }
     if tx.ledger.state.since(version::GOVERNANCE) {
         governance::set_label(tx, conversation, user, "")?;

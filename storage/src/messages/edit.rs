@@ -6,15 +6,17 @@ use bytes::Bytes;
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
-use super::extras::{Progress, Tone};
-use super::keys;
+use super::extras::Progress;
 use super::limits::MAX_BODY_BYTES;
 use super::model::{Amendment, Change, Message};
 use super::revise::require_visible_message;
 use super::send::check_message_data;
 use super::stops::{StreamingEnd, is_stopped, may_stop, was_stopped};
+use super::{conflicts, keys, regeneration};
 use crate::command::{Fingerprint, Rejection, Reply};
-use crate::members::rights::{Action, check_visible, permit, permit_revision};
+use crate::members::rights::{
+    Action, check_visible, permit, permit_revision, permit_system_revision,
+};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::store::apply::check_size;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome, fields_fingerprint};
@@ -40,7 +42,7 @@ pub(crate) struct Edit {
 #[non_exhaustive]
 pub struct VersionedEdit {
     pub end: StreamingEnd,
-    /// The [version](Message::version) that the message must have.
+    /// The [version](Message::version) that the message must have. For a user, only what the edit replaces must be as it was then.
     pub version: Option<u64>,
     /// An earlier edit by the same actor. The version that it gave the message is accepted too.
     pub follows: Option<ClientId>,
@@ -108,19 +110,32 @@ fn amend_if_current(tx: &mut Tx<'_>, versioned: VersionedEdit) -> Result<Reply, 
         && !(only_stops && may_stop(tx, user, &conversation, &old)?)
     {
         permit_revision((user, role), &old.sender, Action::Edit)?;
+        permit_system_revision(tx, role, &old, Action::Edit)?;
     }
     if restarts {
         permit(tx, user, &conversation, Action::Write)?;
-        if old.more.as_ref().is_some_and(|it| matches!(it.extras.tone, Tone::System | Tone::Notice))
-        {
+        if old.is_system() {
             return Err(Rejection::BadRequest("a `system` message cannot stream".to_owned()).into());
         }
     }
-    if version.is_some_and(|version| version != old.version()) {
+    if let Some(version) = version.filter(|version| *version != old.version()) {
         let earlier =
             follows.as_ref().map(|client_id| DedupKeyRef { sender: &requester, client_id });
         let accepted = earlier.map(|key| tx.accepted_at(key)).transpose()?.flatten();
-        if accepted.is_none() || accepted != old.changed {
+        // A backend's condition is on the whole message, since it may compute one field from the other.
+        let compares_fields = tx.ledger.state.since(version::SAFE_DEFAULTS)
+            && user.is_some()
+            && !tx.ledger.by_backend
+            && version < old.version();
+        let is_current = if compares_fields {
+            let known = version.max(accepted.map_or(0, Change::number));
+            let changed = conflicts::versions(tx, &conversation, &old)?;
+            (body.is_none() && !interrupts || changed.body <= known)
+                && (data.is_none() || changed.data <= known)
+        } else {
+            accepted.is_some() && accepted == old.changed
+        };
+        if !is_current {
             return Err(Rejection::Outdated.into());
         }
     }
@@ -185,8 +200,17 @@ pub(super) fn edit(
             more.extras.data = data;
         }
     }
+    let has_result = body.is_some() || ends_streaming;
     if let Some(body) = body {
         new.body = body;
+    }
+    if tx.ledger.state.since(version::SAFE_DEFAULTS) && !is_repeated_stop {
+        if restarts {
+            regeneration::save(tx, conversation, old)?;
+        } else if has_result {
+            regeneration::settle(tx, conversation, &mut new)?;
+        }
+        conflicts::record(tx, conversation, old, &new)?;
     }
     let slot = tx.conversation_slot(conversation)?;
     tx.load_members(slot)?;

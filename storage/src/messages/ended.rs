@@ -12,14 +12,13 @@ use std::sync::Arc;
 use super::endings::{BlockSummary, EndingBlock, block_of, hidden_from_ms, uncounted_from_ms};
 use super::limits::{ENDINGS_BLOCK, LAST_MESSAGE_LOOKBACK};
 use super::model::Message;
-use super::{endings, keys};
+use super::{endings, own_unread};
 use crate::Fault;
 use crate::conversations::ConversationRecord;
 use crate::limits::MAX_PAGE;
 use crate::model::{ConversationId, UserId};
 use crate::retention::retained::Retained as _;
 use crate::store::View;
-use crate::store::metadata::Metadata as _;
 
 /// Blocks read individually before switching to block summaries.
 const MAX_DIRECT_BLOCK_READS: u64 = 2;
@@ -146,8 +145,7 @@ impl View<'_> {
         }
         let mut unread = Unread { count: tail + 1 - first, ..Unread::NONE };
         let mut from = first;
-        let own: Vec<u64> =
-            self.decoded_or_default("a member's own messages", &keys::own_unread(user, id))?;
+        let own = own_unread::all(self, (user, id), first)?;
         if let Some(ttl_ms) = record.retention.ttl_ms() {
             if self.is_out_of_order(ttl_ms, now_ms) {
                 let count = self.count_visible(id, record, first, &own, now_ms)?;

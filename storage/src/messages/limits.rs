@@ -21,7 +21,7 @@ pub const ENDINGS_BLOCK: u64 = 1_024;
 /// Maximum recalled or expired messages that predate that index which are skipped to find a conversation's last visible
 /// message.
 pub const LAST_MESSAGE_LOOKBACK: u64 = 1_024;
-/// How many of a member's own messages above its read position are left out of its unread count.
+/// How many of a member's own messages above its read position an import leaves out of its unread count.
 pub const MAX_OWN_UNREAD: usize = 1_000;
 /// Maximum messages scanned backwards to find the one that a reply answers.
 pub const REPLY_LOOKBACK: usize = 32;

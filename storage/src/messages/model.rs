@@ -137,6 +137,13 @@ impl Message {
             .is_none_or(|more| matches!(more.extras.tone, Tone::Normal | Tone::Notice))
     }
 
+    /// Whether it is from the application rather than its sender.
+    pub fn is_system(&self) -> bool {
+        self.more
+            .as_ref()
+            .is_some_and(|more| matches!(more.extras.tone, Tone::System | Tone::Notice))
+    }
+
     /// Whether it is still visible at `now_ms`.
     pub fn is_shown(&self, now_ms: u64) -> bool {
         self.expires_at_ms.is_none_or(|expires_at_ms| now_ms < expires_at_ms)

@@ -6,7 +6,9 @@ use super::limits::MAX_BODY_BYTES;
 use super::model::{Message, Revision};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::files::holders;
-use crate::members::rights::{Action, as_backend, check_visible, permit, permit_revision};
+use crate::members::rights::{
+    Action, as_backend, check_visible, permit, permit_revision, permit_system_revision,
+};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::retention::expiry;
 use crate::store::apply::check_size;
@@ -67,6 +69,7 @@ pub(crate) fn revise(
     if !by_backend {
         check_visible(tx, Some(user), (&conversation, &head), seq)?;
         permit_revision((user, role), &old.sender, action)?;
+        permit_system_revision(tx, role, &old, action)?;
     }
     if let Revision::Edit { body } = revision {
         let edit = Edit { body: Some(body), ..Edit::default() };

@@ -11,12 +11,12 @@ use super::endings::never_counted;
 use super::extras::{Extras, MessageDetails};
 use super::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT,
-    MAX_OWN_UNREAD, MAX_SOURCES_BYTES, MAX_TTL_MS, SOURCES_KEY,
+    MAX_SOURCES_BYTES, MAX_TTL_MS, SOURCES_KEY,
 };
 use super::mentions::MentionLookup as _;
 use super::model::{Change, Message, Target};
 use super::revise::{MessageRef, revise};
-use super::{PostRequest, Revision, keys};
+use super::{PostRequest, Revision, keys, own_unread};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::conversations::create;
 use crate::conversations::create::NewConversation;
@@ -35,7 +35,6 @@ use crate::retention::expiry;
 use crate::store::apply::check_size;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
 use crate::store::lookup::Lookup as _;
-use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Admission, Head, Refusal, SenderSlot, Tx};
 use crate::store::{dedup, metadata};
 use crate::{Fault, codec, threads, users, version};
@@ -48,7 +47,7 @@ pub(crate) struct Content {
     pub(crate) extras: Extras,
     /// The original request's fingerprint, if it was rewritten.
     pub(crate) original_fingerprint: Option<Fingerprint>,
-    /// Whether earlier messages stay unread for the sender.
+    /// Whether earlier messages stay unread for the sender, as they always do since version 22.
     pub(crate) keeps_unread: bool,
 }
 
@@ -156,7 +155,7 @@ pub(crate) fn send(
     target: Target,
     client_id: &ClientId,
     attempt: Attempt,
-    content: Content,
+    mut content: Content,
 ) -> Result<Reply, Refusal> {
     check_content(
         tx,
@@ -216,6 +215,8 @@ pub(crate) fn send(
     if member.is_some() && permit_content(tx, sending, &content.extras, content.ttl_ms.is_some())? {
         metadata::put_value(tx, governance::keys::last_send(&conversation, sender), Some(&at_ms))?;
     }
+    let new_ttl_ms = tx.hot.active.conversations[slot].record.new_ttl_ms;
+    content.ttl_ms = content.ttl_ms.into_iter().chain(new_ttl_ms).min();
     let expires_at_ms = match tx.ledger.state.since(version::RETENTION) {
         // The conversation's retention is applied on reading.
         true => content.ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms)),
@@ -227,7 +228,10 @@ pub(crate) fn send(
         Some(*ttl_ms) == retention.ttl_ms() && tx.ledger.state.since(version::EVICTION)
     });
     holders::hold_all(tx, &conversation, seq, &files)?;
-    if !files.attached().is_empty() && forbids_recall(tx, sending)? {
+    if !files.attached().is_empty()
+        && !tx.ledger.state.since(version::SAFE_DEFAULTS)
+        && forbids_recall(tx, sending)?
+    {
         removal::protect(tx, sender, files.attached())?;
     }
     let Content { body, content_type, mut extras, .. } = content;
@@ -262,7 +266,12 @@ pub(crate) fn send(
     }
     expiry::index(tx, &conversation, &message)?;
     record_mentions(tx, &conversation, &message)?;
-    let keeps_read_position = content.keeps_unread && keep_unread(tx, sender, &conversation, seq)?;
+    let keeps_unread = content.keeps_unread || tx.ledger.state.since(version::SAFE_DEFAULTS);
+    let read = member.and_then(|it| Some(tx.hot.active.membership(it.membership)?.read));
+    let keeps_read_position = match read.filter(|_| keeps_unread) {
+        Some(read) => own_unread::record(tx, (sender, &conversation), read, seq)?,
+        None => false,
+    };
     if let Some(index_entries) = threads::IndexEntries::of(&message) {
         index_entries.set(tx, &conversation, true)?;
     }
@@ -282,25 +291,6 @@ pub(crate) fn send(
         to.record_request(ticket, DedupOutcome::Sent { conversation: conversation.clone(), seq });
         Reply::Sent { conversation, seq, at_ms, duplicate: false }
     }))
-}
-
-/// If the sender has earlier unread messages, excludes this one from the sender's unread count and returns `true`.
-fn keep_unread(
-    tx: &mut Tx<'_>,
-    sender: &UserId,
-    conversation: &ConversationId,
-    seq: u64,
-) -> Result<bool, Fault> {
-    let Some(member) = tx.membership(sender, conversation)?.filter(|it| it.read + 1 < seq) else {
-        return Ok(false);
-    };
-    let key = keys::own_unread(sender, conversation);
-    let mut own: Vec<u64> = tx.decoded_or_default("a member's own messages", &key)?;
-    own.retain(|seq| *seq > member.read);
-    own.push(seq);
-    own.drain(..own.len().saturating_sub(MAX_OWN_UNREAD));
-    metadata::put_value(tx, key, Some(&own))?;
-    Ok(true)
 }
 
 /// Records a message with each member whom it mentions.

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Amendment, Message, Progress, REPLY_LOOKBACK, Tone, keys};
+use super::{Amendment, Message, Progress, REPLY_LOOKBACK, keys};
 use crate::command::{Rejection, maybe_copied};
 use crate::conversations::ConversationKind;
 use crate::model::{ConversationId, UserId};
@@ -76,11 +76,7 @@ pub(super) fn may_stop(
     let quoted = extras.and_then(|extras| extras.reply_to);
     // A system message, or a reply in another thread, may come between a question and its answer.
     let is_unrelated = |other: &Message| {
-        other.thread().is_some_and(|root| Some(root) != message.thread())
-            || other
-                .more
-                .as_ref()
-                .is_some_and(|it| matches!(it.extras.tone, Tone::System | Tone::Notice))
+        other.thread().is_some_and(|root| Some(root) != message.thread()) || other.is_system()
     };
     let earlier: Vec<u64> = match (quoted, message.thread()) {
         (Some(quoted), _) => vec![quoted],

@@ -17,6 +17,18 @@ pub struct Preferences {
     pub cleared_to: u64,
 }
 
+impl Preferences {
+    /// Whether the conversation is out of the list, while its newest message is `tail`.
+    pub fn is_hidden(&self, tail: u64) -> bool {
+        self.hidden_at == Some(tail)
+    }
+
+    /// Whether it is marked as unread, while the read position is `read`.
+    pub fn is_marked_unread(&self, read: u64) -> bool {
+        self.unread_at == Some(read)
+    }
+}
+
 /// A change of a member's preferences. Unset fields are unchanged.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PreferencesUpdate {

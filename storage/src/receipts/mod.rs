@@ -6,3 +6,4 @@ mod unread;
 pub(crate) mod unread_total;
 
 pub use self::read::MAX_MEMBERS_TOLD_OF_READS;
+pub use self::unread_total::UnreadSum;

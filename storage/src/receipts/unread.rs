@@ -23,7 +23,10 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn unread_in(&self, user: &UserId, id: &ConversationId, now_ms: u64) -> Result<u64, Fault> {
-        Ok(self.unread_of(user, id, now_ms)?.count)
+        match self.read_up_to(user, id)?.zip(self.conversation(id)?) {
+            Some((read, record)) => Ok(self.unread(id, &record, (user, read), now_ms)?.count),
+            None => Ok(0),
+        }
     }
 
     /// Whether a device has yet to acknowledge a message in the user's queue. Assumed true for a device that is far

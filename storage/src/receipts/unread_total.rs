@@ -1,4 +1,6 @@
-//! A user's total unread count. It is cached, and only conversations that changed are recounted.
+//! A user's total unread count: the badge. It is cached, and only conversations that changed are recounted.
+//!
+//! It counts what the user's list shows: nothing for a hidden conversation, and at least 1 for one that is marked as unread.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,12 +10,13 @@ use crate::Fault;
 use crate::limits::MAX_PAGE;
 use crate::messages::ended::Unread;
 use crate::model::{ConversationId, UserId};
+use crate::notifications::query::PreferenceLookup as _;
 use crate::store::lookup::Lookup as _;
 use crate::store::query::lists::MembershipLookup as _;
 use crate::store::{Thresholds, View};
 
 /// Approximate bytes per conversation in one of the trees.
-const ENTRY_BYTES: usize = 112;
+const ENTRY_BYTES: usize = 128;
 
 #[derive(Debug, Default)]
 pub(crate) struct UnreadTotal {
@@ -22,9 +25,9 @@ pub(crate) struct UnreadTotal {
     journal: u64,
     /// How many conversations the user had when it was built.
     conversations: usize,
-    total: u64,
+    total: UnreadSum,
     /// Those that have unread messages, or had them at some time.
-    counts: BTreeMap<ConversationId, Unread>,
+    counts: BTreeMap<ConversationId, (Unread, UnreadSum)>,
     /// Counts indexed by the start and the end of their validity period.
     starts: BTreeSet<(u64, ConversationId)>,
     ends: BTreeSet<(u64, ConversationId)>,
@@ -32,43 +35,61 @@ pub(crate) struct UnreadTotal {
     by_label: Option<LabelTotals>,
 }
 
+/// Unread messages in all conversations, and in those that are not muted.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct UnreadSum {
+    pub all: u64,
+    pub unmuted: u64,
+}
+
+impl UnreadSum {
+    fn add(&mut self, part: Self) {
+        (self.all, self.unmuted) = (self.all + part.all, self.unmuted + part.unmuted);
+    }
+
+    fn subtract(&mut self, part: Self) {
+        (self.all, self.unmuted) = (self.all - part.all, self.unmuted - part.unmuted);
+    }
+}
+
 #[derive(Debug, Default)]
 struct LabelTotals {
     /// The label and count of each labelled conversation with unread messages.
-    counted: BTreeMap<ConversationId, (CompactString, u64)>,
-    totals: BTreeMap<CompactString, u64>,
+    counted: BTreeMap<ConversationId, (CompactString, UnreadSum)>,
+    totals: BTreeMap<CompactString, UnreadSum>,
 }
 
 impl LabelTotals {
-    fn set(&mut self, id: &ConversationId, label: Option<CompactString>, count: u64) {
+    fn set(&mut self, id: &ConversationId, label: Option<CompactString>, count: UnreadSum) {
         if let Some((label, count)) = self.counted.remove(id)
-            && let Some(total) = self.totals.remove(&label).filter(|total| *total > count)
+            && let Some(mut total) = self.totals.remove(&label).filter(|total| *total != count)
         {
-            self.totals.insert(label, total - count);
+            total.subtract(count);
+            self.totals.insert(label, total);
         }
         if let Some(label) = label {
-            *self.totals.entry(label.clone()).or_default() += count;
+            self.totals.entry(label.clone()).or_default().add(count);
             self.counted.insert(id.clone(), (label, count));
         }
     }
 }
 
 impl UnreadTotal {
-    fn set(&mut self, id: ConversationId, new: Unread) {
-        if let Some(old) = self.counts.remove(&id) {
-            self.total -= old.count;
+    fn set(&mut self, id: ConversationId, new: Unread, count: UnreadSum) {
+        if let Some((old, count)) = self.counts.remove(&id) {
+            self.total.subtract(count);
             self.starts.remove(&(old.valid_ms.start, id.clone()));
             self.ends.remove(&(old.valid_ms.end, id.clone()));
         }
-        self.total += new.count;
+        self.total.add(count);
         if new.valid_ms.start > 0 {
             self.starts.insert((new.valid_ms.start, id.clone()));
         }
         if new.valid_ms.end < u64::MAX {
             self.ends.insert((new.valid_ms.end, id.clone()));
         }
-        if new != Unread::NONE {
-            self.counts.insert(id, new);
+        if new != Unread::NONE || count.all > 0 {
+            self.counts.insert(id, (new, count));
         }
     }
 
@@ -94,7 +115,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn unread_in_all(&self, user: &UserId, now_ms: u64) -> Result<u64, Fault> {
-        self.unread_with_label(user, None, now_ms)
+        Ok(self.unread_with_label(user, None, now_ms)?.all)
     }
 
     /// Like [`Self::unread_in_all`], in the conversations with one label.
@@ -106,7 +127,7 @@ impl View<'_> {
         user: &UserId,
         label: Option<&str>,
         now_ms: u64,
-    ) -> Result<u64, Fault> {
+    ) -> Result<UnreadSum, Fault> {
         let work = |cached: Option<UnreadTotal>| {
             let cached = cached.filter(|it| label.is_none() || it.by_label.is_some());
             let updated =
@@ -114,7 +135,7 @@ impl View<'_> {
             let count_all = || self.count_all(user, label.is_some(), now_ms);
             let summary = updated.flatten().map_or_else(count_all, Ok)?;
             let total = match label.zip(summary.by_label.as_ref()) {
-                Some((label, by_label)) => by_label.totals.get(label).copied().unwrap_or(0),
+                Some((label, by_label)) => by_label.totals.get(label).copied().unwrap_or_default(),
                 None => summary.total,
             };
             Ok((summary, total))
@@ -122,31 +143,29 @@ impl View<'_> {
         self.summaries.unread.with(user, work, |summary| summary.size(self.thresholds()))
     }
 
-    fn record_unread(
+    /// Counts a conversation, which the user has read up to `read` if it is a member.
+    fn recount(
         &self,
         summary: &mut UnreadTotal,
         (user, id): (&UserId, ConversationId),
-        unread: Unread,
-    ) -> Result<(), Fault> {
-        if let Some(by_label) = &mut summary.by_label {
-            let label = if unread.count > 0 { self.label_for(&id, user)? } else { None };
-            by_label.set(&id, label, unread.count);
-        }
-        summary.set(id, unread);
-        Ok(())
-    }
-
-    /// A user's unread count in a conversation; none for a non-member.
-    pub(super) fn unread_of(
-        &self,
-        user: &UserId,
-        id: &ConversationId,
+        read: Option<u64>,
         now_ms: u64,
-    ) -> Result<Unread, Fault> {
-        match self.read_up_to(user, id)?.zip(self.conversation(id)?) {
-            Some((read, record)) => self.unread(id, &record, (user, read), now_ms),
-            None => Ok(Unread::NONE),
+    ) -> Result<(), Fault> {
+        let (mut unread, mut count) = (Unread::NONE, UnreadSum::default());
+        if let Some((read, record)) = read.zip(self.conversation(&id)?) {
+            let preferences = self.preferences(&id, user)?;
+            if !preferences.is_hidden(record.tail) {
+                unread = self.unread(&id, &record, (user, read), now_ms)?;
+                count.all = unread.count.max(preferences.is_marked_unread(read).into());
+                count.unmuted = if preferences.is_quiet { 0 } else { count.all };
+            }
         }
+        if let Some(by_label) = &mut summary.by_label {
+            let label = if count.all > 0 { self.label_for(&id, user)? } else { None };
+            by_label.set(&id, label, count);
+        }
+        summary.set(id, unread, count);
+        Ok(())
     }
 
     fn count_all(&self, user: &UserId, by_label: bool, now_ms: u64) -> Result<UnreadTotal, Fault> {
@@ -164,10 +183,7 @@ impl View<'_> {
             after = page.get(MAX_PAGE - 1).map(|(id, _)| id.clone());
             summary.conversations += page.len();
             for (id, membership) in page {
-                if let Some(record) = self.conversation(&id)? {
-                    let unread = self.unread(&id, &record, (user, membership.read), now_ms)?;
-                    self.record_unread(&mut summary, (user, id), unread)?;
-                }
+                self.recount(&mut summary, (user, id), Some(membership.read), now_ms)?;
             }
             if after.is_none() {
                 return Ok(summary);
@@ -203,8 +219,8 @@ impl View<'_> {
         }
         summary.tail = tail;
         for id in changed {
-            let unread = self.unread_of(user, &id, now_ms)?;
-            self.record_unread(&mut summary, (user, id), unread)?;
+            let read = self.read_up_to(user, &id)?;
+            self.recount(&mut summary, (user, id), read, now_ms)?;
         }
         Ok(Some(summary))
     }

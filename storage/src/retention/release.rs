@@ -9,8 +9,8 @@ use super::policy::{Backlogs, DeletionPolicy, Reasons};
 use super::retained::Retained as _;
 use super::{ages, expiry, keys};
 use crate::command::{Actor, Command, Rejection, Reply};
-use crate::conversations::ConversationRecord;
 use crate::conversations::update::notify_changed;
+use crate::conversations::{ConversationKind, ConversationRecord};
 use crate::files::holders;
 use crate::limits::MAX_TRIMS;
 use crate::members::MAX_MEMBERS_TOLD_OF_CHANGES;
@@ -88,21 +88,68 @@ fn purgeable_to(
     policy.messages_to(id, record, gone_to + MAX_TRIMS as u64 * RELEASED_PER_COMMAND, None)
 }
 
-/// Changes a conversation's retention, including for existing messages.
+/// Changes a conversation's retention, including for existing messages. A user of a direct conversation shortens it only for
+/// later ones, since the earlier ones are also the other user's.
 pub(crate) fn retain(
     tx: &mut Tx<'_>,
     actor: &Actor,
     conversation: &ConversationId,
-    retention: Retention,
+    requested: Retention,
 ) -> Result<Reply, Refusal> {
-    check_ttl(retention.ttl_ms())?;
-    permit(tx, actor.user(), conversation, Action::SetRetention)?;
-    check_member_count(retention, tx.member_set(conversation)?.len())?;
+    check_ttl(requested.ttl_ms())?;
+    let (head, _) = permit(tx, actor.user(), conversation, Action::SetRetention)?;
+    let members = tx.member_set(conversation)?.len();
+    check_member_count(requested, members)?;
+    let spares_earlier = tx.ledger.state.since(version::SAFE_DEFAULTS)
+        && actor.user().is_some()
+        && !tx.ledger.by_backend
+        && head.kind == ConversationKind::Direct
+        && members > 1
+        && head.tail > head.gone_to;
+    let retention = if spares_earlier { at_least(head.retention, requested)? } else { requested };
+    let new_ttl_ms = requested.ttl_ms().filter(|_| retention != requested);
     let slot = tx.conversation_slot(conversation)?;
     let mut record = tx.hot.active.conversations[slot].record.clone();
-    if record.retention == retention {
+    if (record.retention, record.new_ttl_ms) == (retention, new_ttl_ms) {
         return Ok(Reply::Done);
     }
+    record.new_ttl_ms = new_ttl_ms;
+    if record.retention != retention {
+        replace_retention(tx, conversation, &mut record, retention)?;
+    }
+    tx.load_members(slot)?;
+    tx.write(|to| {
+        to.change_conversation(slot, |stored| *stored = record);
+        notify_changed(to, slot);
+    });
+    Ok(Reply::Done)
+}
+
+/// The retention closest to `requested` that keeps each message as long as `current` does.
+fn at_least(current: Retention, requested: Retention) -> Result<Retention, Rejection> {
+    use Retention::{Forever, Ttl, UntilDelivered};
+    Ok(match (current, requested) {
+        (UntilDelivered { ttl_ms: current }, UntilDelivered { ttl_ms }) => {
+            UntilDelivered { ttl_ms: ttl_ms.max(current) }
+        }
+        (_, UntilDelivered { .. }) => {
+            let reason = "`until_delivered` would delete the other user's earlier messages, so only the backend sets it now";
+            return Err(Rejection::Forbidden(reason.to_owned()));
+        }
+        (Forever, _) | (_, Forever) => Forever,
+        (Ttl { ttl_ms: current } | UntilDelivered { ttl_ms: current }, Ttl { ttl_ms }) => {
+            Ttl { ttl_ms: ttl_ms.max(current) }
+        }
+    })
+}
+
+/// Changes the retention in a copy of a conversation's record.
+fn replace_retention(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    record: &mut ConversationRecord,
+    retention: Retention,
+) -> Result<(), Fault> {
     // Expired messages stay expired.
     let state = &tx.ledger.state;
     let shown_ms = state.shown_ms();
@@ -121,12 +168,7 @@ pub(crate) fn retain(
         metadata::put_value(tx, keys::delivered_to(conversation), Some(&record.gone_to()))?;
     }
     record.retention = retention;
-    tx.load_members(slot)?;
-    tx.write(|to| {
-        to.change_conversation(slot, |stored| *stored = record);
-        notify_changed(to, slot);
-    });
-    Ok(Reply::Done)
+    Ok(())
 }
 
 /// Rejects `UntilDelivered` retention for too many members.

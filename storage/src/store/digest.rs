@@ -133,6 +133,9 @@ pub(super) fn conversation(conversation: u128, record: &ConversationRecord) -> u
         if record.let_go != Released::default() {
             fields.bytes(&codec::encode(&record.let_go));
         }
+        if let Some(ttl_ms) = record.new_ttl_ms {
+            fields.number(ttl_ms);
+        }
     })
 }
 
@@ -382,6 +385,7 @@ mod tests {
             existence: Existence::Lasting,
             terms: Terms::default(),
             let_go: Released::default(),
+            new_ttl_ms: None,
         };
         let (role, joined_at_ms) = (Role::Member, 8);
         let key = DedupKey { sender: "al".parse().unwrap(), client_id: "c".parse().unwrap() };

@@ -15,7 +15,7 @@ use super::{keys, records};
 use crate::command::{Command, Reply};
 use crate::model::{ConversationId, UserId};
 use crate::users::access::AccessLookup as _;
-use crate::{Fault, governance, members, reactions, users, version};
+use crate::{Fault, governance, members, messages, reactions, users, version};
 
 /// A set of records that is no longer needed.
 #[derive(Debug, Serialize, Deserialize)]
@@ -26,6 +26,8 @@ pub(crate) enum Garbage {
     FormerMembers(ConversationId),
     /// The sign-outs of a user's single devices, as far as a sign-out of all devices covers them.
     SignOuts(UserId),
+    /// A former member's own unread messages, up to the newest message when it left.
+    OwnUnread(UserId, ConversationId, u64),
 }
 
 impl Garbage {
@@ -44,12 +46,17 @@ impl Garbage {
                 ]
             }
             Self::SignOuts(user) => vec![users::keys::signed_out_of(user)],
+            Self::OwnUnread(user, id, _) => vec![messages::keys::older_own_unread_in(user, id)],
         }
     }
 
-    /// Whether this record can be removed now. A device may have been signed out again since.
-    fn includes(&self, tx: &Tx<'_>, value: &[u8]) -> Result<bool, Fault> {
-        let Self::SignOuts(user) = self else { return Ok(true) };
+    /// Whether this record can be removed now. A device may have been signed out again since, and a member may have returned.
+    fn includes(&self, tx: &Tx<'_>, key: &[u8], value: &[u8]) -> Result<bool, Fault> {
+        let user = match self {
+            Self::SignOuts(user) => user,
+            Self::OwnUnread(_, _, to) => return Ok(keys::last_number(key)? <= *to),
+            Self::Reactions(..) | Self::FormerMembers(_) => return Ok(true),
+        };
         let at_ms: Option<u64> = records::record("a device's sign-out", value)?;
         Ok(at_ms <= tx.access(user)?.signed_out_ms)
     }
@@ -108,7 +115,7 @@ fn remove_some(tx: &mut Tx<'_>, mut pending: Pending) -> Result<Option<Pending>,
         for (key, value) in tx.metadata_after(prefix, &pending.after, tx.ledger.garbage_budget)? {
             tx.ledger.garbage_budget -= 1;
             pending.after.clone_from(&key);
-            if pending.garbage.includes(tx, &value)? {
+            if pending.garbage.includes(tx, &key, &value)? {
                 tx.write(|to| to.set_metadata(key, Some(&value), None));
             }
         }
@@ -137,7 +144,8 @@ mod tests {
         let id: ConversationId = "g".parse().unwrap();
         for (garbage, golden) in [
             (Garbage::Reactions(id.clone(), 7), &[1, 0, 1, b'g', 7, 1, 9][..]),
-            (Garbage::FormerMembers(id), &[1, 1, 1, b'g', 1, 9]),
+            (Garbage::FormerMembers(id.clone()), &[1, 1, 1, b'g', 1, 9]),
+            (Garbage::OwnUnread("u".parse().unwrap(), id, 7), &[1, 3, 1, b'u', 1, b'g', 7, 1, 9]),
             (Garbage::SignOuts("u".parse().unwrap()), &[1, 2, 1, b'u', 1, 9]),
         ] {
             assert!(garbage.prefixes().is_sorted());

@@ -26,7 +26,7 @@ use crate::relations::RelationLookup as _;
 use crate::streams::model::Stage;
 use crate::streams::read::StreamLookup as _;
 use crate::users::query::DeletionLookup as _;
-use crate::{Fault, files, messages, retention, signals, threads, users};
+use crate::{Fault, files, messages, retention, signals, threads, users, version};
 
 /// The fields of a send that decide what it reads.
 struct Sending<'a> {
@@ -124,20 +124,24 @@ fn message(
     if let Ok(true) = tx.is_blocked_in(&id, sender) {
         let _ = tx.mute_reason(&id, ConversationKind::Direct, sender, at_ms);
     }
-    if sending.extras.is_none() && sending.ttl_ms.is_none() {
+    if sending.keeps_unread || tx.ledger.state.since(version::SAFE_DEFAULTS) {
+        messages::own_unread::look_up(tx, (sender, &id));
+    }
+    if sending.extras.is_none() && sending.ttl_ms.is_none() && !id.is_direct() {
         return Ok(());
     }
     let head = tx.head(&id)?;
+    let ttl_ms = sending.ttl_ms.into_iter().chain(head.and_then(|it| it.new_ttl_ms)).min();
+    if sending.extras.is_none() && ttl_ms.is_none() {
+        return Ok(());
+    }
     let tail = head.map_or(0, |head| head.tail);
     let seq = tail + 1 + earlier.iter().filter(|it| *it == first_id).count() as u64;
-    let ends_ms = sending.ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms));
+    let ends_ms = ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms));
     if let Some(ends_ms) = ends_ms {
         let _ = tx.metadata_at(&retention::keys::expiry(ends_ms, &id, seq));
     }
     let _ = endings::block(tx, &id, endings::block_of(seq));
-    if sending.keeps_unread {
-        let _ = tx.metadata_at(&messages::keys::own_unread(sender, &id));
-    }
     if let Some(extras) = sending.extras {
         optional_fields(tx, (sender, extras), (&id, head), (seq, ends_ms));
         files::holders::look_up_attachments(tx, sender, &extras.files, (&id, seq, at_ms));

@@ -303,6 +303,7 @@ mod tests {
                 existence: Existence::Lasting,
                 terms: Terms::default(),
                 let_go: Released::default(),
+                new_ttl_ms: None,
             };
             let slot = generation.insert_conversation(id.clone(), record);
             generation.conversations[slot].members = Some(MemberSet::Inline(Arc::new(members)));

@@ -27,6 +27,8 @@ pub struct Thresholds {
     pub names_per_step: usize,
     /// Maximum orphaned records that one log entry removes.
     pub garbage_per_entry: usize,
+    /// A member's own unread messages in one record. Twice as many must be at most 250, to be counted in one byte.
+    pub(crate) own_unread_per_record: usize,
     /// Metadata records that a scan reads from each tier at a time, at least.
     pub(crate) scan_step: usize,
     /// Capacity of each change journal that updates the query caches.
@@ -46,6 +48,7 @@ impl Thresholds {
         listed_members: MAX_LISTED_MEMBERS,
         names_per_step: NAMES_PER_STEP,
         garbage_per_entry: GARBAGE_PER_ENTRY,
+        own_unread_per_record: 32,
         scan_step: 64,
         journal_entries: 8_192,
         summary_conversations: 8,
@@ -60,6 +63,7 @@ impl Thresholds {
         listed_members: 3,
         names_per_step: 3,
         garbage_per_entry: 2,
+        own_unread_per_record: 2,
         scan_step: 2,
         journal_entries: 8,
         summary_conversations: 2,

@@ -120,11 +120,12 @@ pub(crate) struct Head {
     pub(crate) recreated_after: u64,
     pub(crate) terms: Terms,
     pub(crate) lifetimes: ExpiryPolicy,
+    pub(crate) new_ttl_ms: Option<u64>,
 }
 
 impl From<&ConversationRecord> for Head {
     fn from(record: &ConversationRecord) -> Self {
-        let ConversationRecord { kind, retention, tail, terms, .. } = *record;
+        let ConversationRecord { kind, retention, tail, terms, new_ttl_ms, .. } = *record;
         let (first, gone_to, lifetimes) = (record.head(), record.gone_to(), record.lifetimes());
         Self {
             kind,
@@ -139,6 +140,7 @@ impl From<&ConversationRecord> for Head {
             },
             terms,
             lifetimes,
+            new_ttl_ms,
         }
     }
 }

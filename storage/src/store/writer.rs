@@ -116,7 +116,7 @@ impl<'a> Writer<'a> {
             record.existence = Existence::Renewed { after: record.tail };
             record.created_at_ms = created_at_ms;
             (record.name, record.retention) = (name, retention);
-            record.terms = Terms::default();
+            (record.terms, record.new_ttl_ms) = (Terms::default(), None);
         });
         self.ledger.state.counts.conversations += 1;
         self.report_conversation(conversation, ConversationChange::Created);

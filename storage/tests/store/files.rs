@@ -12,7 +12,7 @@ use roost_storage::version;
 use crate::due::node_at_version;
 use crate::support::*;
 
-fn id(number: u32) -> FileId {
+pub(crate) fn id(number: u32) -> FileId {
     FileId(u128::from(number).to_be_bytes())
 }
 
@@ -30,7 +30,7 @@ pub(crate) fn upload(number: u32) -> Box<Upload> {
     Box::new(Upload { file, part_bytes: 1, is_resumable: false, client_id: None })
 }
 
-fn upload_files(node: &mut Node, numbers: std::ops::Range<u32>) {
+pub(crate) fn upload_files(node: &mut Node, numbers: std::ops::Range<u32>) {
     let commands = numbers.flat_map(|n| {
         [
             Command::BeginFile { owner: user("ann"), upload: upload(n), quota: u64::MAX },
@@ -41,7 +41,7 @@ fn upload_files(node: &mut Node, numbers: std::ops::Range<u32>) {
 }
 
 /// Runs garbage collection to completion. Returns the counts of live files and of deleted files retained for backups.
-fn collect_garbage(node: &mut Node, now_ms: u64) -> (u64, usize) {
+pub(crate) fn collect_garbage(node: &mut Node, now_ms: u64) -> (u64, usize) {
     node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     for _ in 0..20 {
         let commands =

@@ -65,6 +65,8 @@ mod reports;
 #[cfg(test)]
 mod files;
 #[cfg(test)]
+mod safeguards;
+#[cfg(test)]
 mod prefetching;
 #[cfg(test)]
 mod readers;

@@ -36,6 +36,7 @@ mod releasing;
 mod reports;
 mod retries;
 mod rights;
+mod safeguards;
 mod sign_in;
 mod stops;
 mod threads;
@@ -172,6 +173,7 @@ pub(crate) struct Model {
     corrections: import_corrections::Corrections,
     batches: batches::Batches,
     governed: governance::Governed,
+    safeguards: safeguards::Safeguards,
 }
 
 /// One conversation in a list, as the model knows it.
@@ -371,6 +373,7 @@ impl Model {
                 self.upgrade_deletions(version);
                 self.upgrade_access(version);
                 self.upgrade_files(version);
+                self.upgrade_safeguards(version);
                 if version >= version::EPOCHS { self.activate_version_2() } else { Ok(Reply::Done) }
             }
             Command::Clock { shared, ran_ms } => self.apply_clock_report(shared, ran_ms),

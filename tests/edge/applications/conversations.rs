@@ -136,7 +136,7 @@ async fn a_watched_profile_is_pushed_from_any_node_until_the_watch_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_reply_in_a_thread_can_leave_the_rest_unread() {
+async fn a_send_leaves_earlier_messages_unread() {
     let node = node().await;
     let id = group(&node, &["ann", "bob"], json!({})).await;
     for _ in 0..3 {
@@ -147,13 +147,19 @@ async fn a_reply_in_a_thread_can_leave_the_rest_unread() {
         let total = ask(&node, "bob", "unread", json!({})).await;
         json!([shown["conversation"]["unread"], shown["conversation"]["mentions"], total["unread"]])
     };
-    let reply = json!({ "sender": "bob", "client_id": "c", "body": "yes", "thread": 1, "keep_unread": true });
+    let reply = json!({ "sender": "bob", "client_id": "c", "body": "yes", "keep_unread": true });
     node.admin_request("POST", &format!("/v1/conversations/{id}/messages"), Some(reply)).await;
     let own = send_message(&node, "bob", &id, json!({ "thread": 1, "keep_unread": true })).await;
     assert_eq!(counts().await, json!([3, 3, 3]));
     recall(&node, "bob", &id, own).await;
     assert_eq!(counts().await, json!([3, 3, 3]));
-    send_message(&node, "bob", &id, json!({ "thread": 1 })).await;
+    let newest = send_message(&node, "bob", &id, json!({})).await;
+    assert_eq!(counts().await, json!([3, 3, 3]));
+    let readers = ask(&node, "ann", "readers", json!({ "conversation": id, "seq": 1 })).await;
+    assert_eq!(readers["read_count"], 0);
+    ask(&node, "bob", "arrange", json!({ "conversation": id, "notifications": false })).await;
+    assert_eq!(ask(&node, "bob", "unread", json!({ "muted": false })).await["unread"], 0);
+    ask(&node, "bob", "read", json!({ "conversation": id, "seq": newest })).await;
     assert_eq!(counts().await, json!([0, null, 0]));
     node.node.shutdown().await;
 }

@@ -92,6 +92,59 @@ async fn each_action_can_be_left_to_the_backend_and_the_summary_says_so() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backend_streams_types_and_signals_wherever_it_can_send() {
+    let (cluster, [_, follower, other]) = super::cluster().await;
+    let node = cluster.node(follower);
+    let id = create(node, json!({ "terms": { "write": "backend" } })).await;
+    let as_backend = async |operation: &str, fields: Value| {
+        let path = "/v1/users/buyer/requests?as_backend=true";
+        node.admin_request("POST", path, Some(json!({ operation: fields }))).await
+    };
+    as_backend("send", super::message(&id, json!({ "body": "", "streaming": true }))).await;
+    for (operation, fields) in [
+        ("append", json!({ "seq": 1, "offset": 0, "body": "Your results" })),
+        ("typing", json!({})),
+        ("signal", json!({ "kind": "status" })),
+    ] {
+        let fields = merge(json!({ "conversation": id }), fields);
+        assert_eq!(operation_error(node, "buyer", operation, fields.clone()).await, "forbidden");
+        as_backend(operation, fields).await;
+    }
+    let place = json!({ "conversation": id, "seq": 1 });
+    assert_eq!(ask(cluster.node(other), "buyer", "partial", place).await["body"], "Your results");
+}
+
+#[tokio::test]
+async fn a_member_cannot_change_a_system_message_in_its_own_name() {
+    let node = node().await;
+    let id = super::group(&node, &["shop", "buyer"], json!({})).await;
+    let due =
+        json!({ "system": true, "sender": "buyer", "client_id": "due", "body": "Payment is due" });
+    node.admin_request("POST", &format!("/v1/conversations/{id}/messages"), Some(due)).await;
+    let place = json!({ "conversation": id, "seq": 1, "client_id": "c" });
+    let paid = merge(place.clone(), json!({ "body": "Paid" }));
+    assert_eq!(operation_error(&node, "buyer", "edit", paid.clone()).await, "forbidden");
+    assert_eq!(operation_error(&node, "buyer", "recall", place).await, "forbidden");
+    let path = "/v1/users/buyer/requests?as_backend=true";
+    node.admin_request("POST", path, Some(json!({ "edit": paid }))).await;
+    super::recall(&node, "shop", &id, 1).await;
+}
+
+#[tokio::test]
+async fn a_key_finds_only_the_direct_conversation_of_the_same_pair() {
+    let node = node().await;
+    let request =
+        |kind, members: [&str; 2]| Some(json!({ "kind": kind, "key": "k", "members": members }));
+    let path = "/v1/conversations";
+    let first = node.admin_request("POST", path, request("direct", ["ann", "bob"])).await;
+    let again = node.admin_request("POST", path, request("direct", ["bob", "ann"])).await;
+    assert_eq!(first["conversation"], again["conversation"]);
+    for other in [request("direct", ["ann", "eve"]), request("group", ["ann", "bob"])] {
+        assert_eq!(super::refusal(&node, "POST", path, other).await, "bad_request");
+    }
+}
+
 #[tokio::test]
 async fn released_clients_see_only_the_values_that_they_know() {
     let node = node().await;

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -54,15 +55,24 @@ fn a_cluster_prunes_only_its_own_older_chains() {
         fs::write(location.path().join(name), "of an earlier release").unwrap();
     }
     other.lines(&["backup", folder]);
-    let foreign = names(location.path());
     node.lines(&["backup", folder]);
     node.lines(&["backup", folder, "--since-last"]);
+    let foreign = names(location.path());
     assert!(node.failure(&["backup", "schedule", &to, "every=1s"]).contains("one minute"));
 
-    let full = next_file(&node, "last: ", &[&to, "every=1h", "log=1h", "keep=1"]);
-    let mut left = names(location.path());
-    left.retain(|name| !foreign.contains(name));
-    assert_eq!((&left[..], names(location.path()).len()), (&[full][..], foreign.len() + 1));
+    let scheduled = || {
+        let mut new = names(location.path());
+        new.retain(|name| !foreign.contains(name));
+        new
+    };
+    let older = next_file(&node, "last: ", &[&to, "every=1h", "keep=1"]);
+    // A log needs a full backup to continue.
+    fs::remove_file(location.path().join(&older)).unwrap();
+    let full = next_file(&node, "last: ", &["log=1h"]);
+    eventually("only its own are pruned", || {
+        scheduled() == [full.clone(), format!("{full}.scheduled")]
+    });
+    assert_eq!(names(location.path()).len(), foreign.len() + 2, "manual backups stay");
     send(&node, "two");
     next_file(&node, "last log: ", &["log=2h"]);
     assert_eq!(node.lines(&["backup", "list"]).len(), 4, "a heading and three clusters");
@@ -77,6 +87,26 @@ fn a_cluster_prunes_only_its_own_older_chains() {
     let before = names(location.path());
     next_file(&restored, "last: ", &["paused=no"]);
     assert_eq!(names(location.path()).len(), before.len() + 1, "the original's files stay");
+}
+
+#[test]
+fn an_idle_cluster_saves_no_log_until_something_is_written() {
+    let (node, location) = (Node::start(), TempDir::new().unwrap());
+    next_file(&node, "last: ", &[&format!("to={}", location.path().display()), "log=10s"]);
+    let mut last_change = (names(location.path()), Instant::now());
+    eventually("an interval passes without a new file", || {
+        let files = names(location.path());
+        if files != last_change.0 {
+            last_change = (files, Instant::now());
+        }
+        last_change.1.elapsed() > Duration::from_secs(12)
+    });
+    send(&node, "one");
+    eventually("the message is saved", || names(location.path()) != last_change.0);
+    eventually("its part is complete", || {
+        names(location.path()).iter().all(|it| !it.ends_with(".part"))
+    });
+    assert_eq!(read(&restore(location.path())).len(), 1);
 }
 
 #[test]

@@ -44,7 +44,7 @@ pub struct ConversationSummary {
     pub tail: u64,
     /// The newest sequence that the user has read.
     pub read: u64,
-    /// How many visible messages after `read` are not silent.
+    /// How many visible messages after `read` are neither silent nor the user's own.
     pub unread: u64,
     /// The newest message that is still shown.
     #[cfg_attr(feature = "schema", schema(required))]
@@ -101,6 +101,10 @@ pub struct ConversationSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub retention: Option<Retention>,
+    /// The lifetime of messages from now on, in milliseconds: a user's shorter retention in a direct conversation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub new_ttl_ms: Option<u64>,
     /// Present, and true, if notifications are off except for messages that mention the user.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "schema", schema(default = false))]
@@ -142,14 +146,17 @@ impl ConversationSummary {
             + self.may.iter().flatten().map(|action| text(action) + 1).sum::<usize>()
             + LONGEST_NUMBER * self.pins.len()
             + TIME_FIELD
-                * [self.active_at_ms, self.stale_at_ms, self.delivered_to].iter().flatten().count()
+                * [self.active_at_ms, self.stale_at_ms, self.delivered_to, self.new_ttl_ms]
+                    .iter()
+                    .flatten()
+                    .count()
     }
 }
 
 /// Field names, punctuation and numbers of a conversation, without its last message.
 const SUMMARY_FIELDS: usize = 940;
 
-/// One of the fields that `times` adds.
+/// One of the optional fields with a time.
 const TIME_FIELD: usize = 36;
 
 /// A number in a list.

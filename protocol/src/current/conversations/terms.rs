@@ -133,9 +133,9 @@ macro_rules! permissions {
 permissions! {
     /// Who writes: by default admins in a channel, and elsewhere members.
     Write write,
-    /// Who adds members; the default is as for `write`.
+    /// Who adds members: by default admins in a channel, and elsewhere members.
     Add add,
-    /// Who changes its name, picture and data; the default is as for `write`.
+    /// Who changes its name, picture and data: by default admins in a channel, and elsewhere members.
     Change change,
     /// Who leaves; members by default.
     Leave leave,

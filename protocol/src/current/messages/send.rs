@@ -65,7 +65,7 @@ pub struct SendMessage {
     pub thread: Option<u64>,
     /// Whether its text follows by `append`, until an `edit` brings all of it.
     pub streaming: bool,
-    /// With `thread`: earlier messages stay unread for the sender.
+    /// Has no effect: a send never marks earlier messages as read.
     pub keep_unread: bool,
     /// Like `silent`, and it is from the application. Only the HTTP API and bots can set it: frames do not carry it.
     pub system: bool,
@@ -155,7 +155,7 @@ struct WireSend {
     /// Whether its text follows by `append`, until an `edit` brings all of it. The body may then be left out.
     #[schema(nullable = false)]
     streaming: Option<bool>,
-    /// With `thread`: earlier messages stay unread for the sender.
+    /// Has no effect: a send never marks earlier messages as read.
     #[schema(nullable = false)]
     keep_unread: Option<bool>,
 }

@@ -148,6 +148,11 @@ fn content_type(path: &str) -> &'static str {
     }
 }
 
+/// An address as a policy can name it. Its grammar has no IPv6 literals, so of those only the port remains.
+fn policy_host(address: &str) -> String {
+    address.rsplit_once(']').map_or_else(|| address.to_owned(), |(_, port)| format!("*{port}"))
+}
+
 /// The Content Security Policy: only the node's own files, connections only to the cluster, and no markup from strings.
 /// A page that `can_be_installed` also has a manifest and a service worker, whose address needs a Trusted Types policy.
 fn policy(context: &Context, can_be_installed: bool) -> String {
@@ -155,6 +160,7 @@ fn policy(context: &Context, can_be_installed: bool) -> String {
         if can_be_installed { "worker; worker-src 'self'; manifest-src 'self'" } else { "'none'" };
     let (mut nodes, mut media) = (String::new(), String::new());
     for address in origin::members(context) {
+        let address = policy_host(&address);
         for scheme in ["http", "https", "ws", "wss"] {
             nodes.push_str(&format!(" {scheme}://{address}"));
         }
@@ -165,4 +171,15 @@ fn policy(context: &Context, can_be_installed: bool) -> String {
          media-src 'self' blob:{media}; connect-src 'self'{nodes}; base-uri 'none'; form-action 'none'; \
          frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types {types}"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_names_an_ipv6_address_by_its_port() {
+        assert_eq!(policy_host("[fd00::11]:7070"), "*:7070");
+        assert_eq!(policy_host("chat.example.org:7070"), "chat.example.org:7070");
+    }
 }

@@ -418,7 +418,15 @@ impl<L: Link> Driver<L> {
                 let (context, deadline) = (Arc::clone(&self.context), self.deadline());
                 self.start(async move {
                     let requester = Requester::User(user.clone());
-                    let by = Reader { service: &context, user, device, notifier, seen, deadline };
+                    let by = Reader {
+                        service: &context,
+                        user,
+                        device,
+                        is_privileged: false,
+                        notifier,
+                        seen,
+                        deadline,
+                    };
                     let result = requester.scope(answer(request, by)).await;
                     Done::Event(Event::Answered { id, operation, result })
                 });

@@ -10,8 +10,8 @@ use anyhow::{Context as _, bail};
 use futures_util::FutureExt as _;
 use roost_api::backups::BackupHold;
 use roost_backups::{
-    Completion, DRAFT, Location, Name, Outcome, Record, Schedule, Scratch, name_files, prune_files,
-    schedule_key,
+    Completion, DRAFT, Location, Name, Outcome, Record, SCHEDULED, Schedule, Scratch, name_files,
+    prune_files, schedule_key,
 };
 use roost_cluster::jobs::{self, Job};
 use roost_config::quote::remote_error;
@@ -266,7 +266,7 @@ impl Lane {
     }
 }
 
-/// Removes the cluster's oldest chains, by the schedule and the files as they are now. Only complete backups count as kept.
+/// Removes the schedule's oldest chains, by the schedule and the files as they are now. Only complete backups count as kept.
 async fn prune(
     service: &Service,
     schedule: &Schedule,
@@ -299,8 +299,14 @@ async fn prune(
         let draft = name.strip_suffix(DRAFT).and_then(Name::parse);
         draft.is_some_and(|it| it.cluster() == cluster && it.time_ms < new.time_ms)
     });
-    let names: Vec<&str> =
-        expired.iter().map(|file| &file.text).chain(drafts).map(String::as_str).collect();
+    let labels = catalog.others().iter().filter(|name| {
+        let backup = name.strip_suffix(SCHEDULED).and_then(Name::parse);
+        backup.is_some_and(|it| {
+            it.cluster() == cluster && (expired.contains(&&it) || !catalog.files().contains(&it))
+        })
+    });
+    let names = expired.iter().map(|file| &file.text).chain(drafts).chain(labels);
+    let names: Vec<&str> = names.map(String::as_str).collect();
     for name in &names {
         location.remove(name).await?;
     }

@@ -35,7 +35,7 @@ pub use self::standby::{KEY_PREFIX, SavedDestination};
 
 /// Poll interval for leadership and due backups.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// The longest pause after a full backup failed, and between two listings of the destination.
+/// The longest pause after a full backup failed, and between two rounds that save an idle log.
 const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The minimum interval between rounds that run early to free deleted files.
 const MIN_EARLY_ROUND_INTERVAL: Duration = Duration::from_secs(30);
@@ -102,6 +102,10 @@ struct Scheduler {
     expedited_erasure: Option<(Option<u64>, Option<u64>)>,
     /// Whether the last round saved nothing.
     is_failing: bool,
+    /// Until this time, a log that has nothing new is not saved.
+    may_skip_until: Instant,
+    /// The log's last index when it last had nothing new.
+    idle_at: Option<u64>,
 }
 
 impl Scheduler {
@@ -116,6 +120,8 @@ impl Scheduler {
             next_early_round_at: now,
             expedited_erasure: None,
             is_failing: false,
+            may_skip_until: now,
+            idle_at: None,
         })
     }
 
@@ -126,10 +132,14 @@ impl Scheduler {
         let is_early = self.schedule.log_ms.is_some()
             && now >= self.next_early_round_at
             && (self.delays_erasure(service) || holds::holds_too_much_space(service).await);
-        if is_early || now >= self.next_round || may_retry && self.is_due(service).await {
+        let is_due = may_retry && self.is_due(service).await;
+        if is_early || is_due || now >= self.next_round {
             let every = self.schedule.log_ms.map_or(MAX_ROUND_INTERVAL, Duration::from_millis);
             self.next_round = now + every.min(Duration::from_millis(self.schedule.every_ms));
-            self.round(service, may_retry).await;
+            let may_skip = !(is_early || is_due || self.is_failing) && now < self.may_skip_until;
+            if !may_skip || self.idle_at != Some(service.cluster.applied()) {
+                self.round(service, may_retry, may_skip).await;
+            }
         }
         if is_early {
             self.next_early_round_at = Instant::now() + MIN_EARLY_ROUND_INTERVAL;
@@ -155,7 +165,7 @@ impl Scheduler {
         })
     }
 
-    async fn round(&mut self, service: &Arc<Service>, may_retry: bool) {
+    async fn round(&mut self, service: &Arc<Service>, may_retry: bool, may_skip: bool) {
         // Without a majority this node leads no longer, and could record nothing.
         if service.cluster.read_barrier(service.deadline()).await.is_err() {
             self.next_round = Instant::now() + POLL_INTERVAL;
@@ -171,10 +181,13 @@ impl Scheduler {
         };
         let full = match begin_round.await {
             Ok(mut round) => {
-                if let Some(part) = round.save_part().await.transpose() {
+                if let Some(part) = round.save_part(may_skip).await.transpose() {
+                    self.may_skip_until = Instant::now() + MAX_ROUND_INTERVAL;
                     self.is_failing = part.is_err();
                     self.report(service, true, service.cluster.unix_ms(), part).await;
                 }
+                self.idle_at = round.idle_at;
+                self.is_failing &= self.idle_at.is_none();
                 if !(may_retry && (is_due || round.needs_full())) {
                     return;
                 }

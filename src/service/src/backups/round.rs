@@ -12,8 +12,8 @@ use futures_util::FutureExt as _;
 use futures_util::stream::{StreamExt as _, try_unfold};
 use roost_api::backups::BackupHold;
 use roost_backups::{
-    Catalog, Key, Location, Name, NewBackup, Origin, Record, Schedule, Scratch, Source, Tip,
-    Unsaved, Writer, check_part, descendant,
+    Catalog, Key, Location, Name, NewBackup, Origin, Record, SCHEDULED, Schedule, Scratch, Source,
+    Tip, Unsaved, Writer, check_part, descendant, is_idle_part,
 };
 use roost_cluster::host;
 use roost_cluster::snapshot::{Recipient, Transfer};
@@ -32,6 +32,7 @@ struct Draft {
     scratch: Scratch,
     file: PathBuf,
     lineage: Lineage,
+    is_idle: bool,
 }
 
 /// The state of one round.
@@ -45,6 +46,8 @@ pub(super) struct Round<'a> {
     files_key: Option<Key>,
     /// What the next part continues, if the destination has a chain for it.
     tip: Option<Tip>,
+    /// The log's last index, if it had nothing to save.
+    pub(super) idle_at: Option<u64>,
 }
 
 impl<'a> Round<'a> {
@@ -94,7 +97,17 @@ impl<'a> Round<'a> {
             .map_err(refused)?
             .is_some_and(|it| it.key.is_some());
         let files_key = Key::for_files(key.as_ref(), &location, are_encrypted)?;
-        Ok(Self { service, schedule, location, catalog, cluster, key, files_key, tip })
+        Ok(Self {
+            service,
+            schedule,
+            location,
+            catalog,
+            cluster,
+            key,
+            files_key,
+            tip,
+            idle_at: None,
+        })
     }
 
     /// Whether the destination lacks a recent full backup, or one that the log can continue.
@@ -108,18 +121,23 @@ impl<'a> Round<'a> {
             })
     }
 
-    /// Saves the log since the tip, if the schedule asks for that and the log reaches back that far.
-    pub(super) async fn save_part(&mut self) -> anyhow::Result<Option<Tip>> {
+    /// Saves the log since the tip, if the schedule asks for that and the log reaches back that far. If it `may_skip`, a log
+    /// that only records the last backup is not saved, since saving it would write the next such records.
+    pub(super) async fn save_part(&mut self, may_skip: bool) -> anyhow::Result<Option<Tip>> {
         let Some(tip) = self.tip.clone().filter(|_| self.schedule.log_ms.is_some()) else {
             self.tip = None;
             return Ok(None);
         };
         self.service.cluster.keep_for_backup(Some(tip.upto.index + 1));
-        let Some(Draft { scratch, file, lineage }) = self.draft(tip.upto).await? else {
+        let Some(Draft { scratch, file, lineage, is_idle }) = self.draft(tip.upto).await? else {
             tracing::warn!("the log does not reach back to the last backup: a full one follows");
             self.tip = None;
             return Ok(None);
         };
+        if is_idle && may_skip {
+            self.idle_at = lineage.applied.map(|last| last.index);
+            return Ok(None);
+        }
         let (name, new) =
             self.name(&self.catalog, &lineage, Name::parse(&tip.name).map(|name| name.end()))?;
         let source = Source::new("the new file", &file, || self.key.clone().context("no key"))?;
@@ -216,6 +234,11 @@ impl<'a> Round<'a> {
                 pin!(stopped(self.service)),
             )
             .await?;
+        let label = scratch.file("label");
+        std::fs::File::create(&label)?;
+        self.location
+            .put(&label, &format!("{}{SCHEDULED}", name.text), stopped(self.service))
+            .await?;
         Ok((tip, saved.has_files))
     }
 
@@ -235,13 +258,9 @@ impl<'a> Round<'a> {
                 return Ok(None);
             }
             writer.finish().with_context(failed)?;
-            let (_, lineage) =
-                check_part(&Source::new("the new file", &file, || key.context("no key"))?)?;
-            Ok(Some(Draft {
-                scratch,
-                file,
-                lineage: lineage.context("the part names no history")?,
-            }))
+            let source = Source::new("the new file", &file, || key.context("no key"))?;
+            let lineage = check_part(&source)?.1.context("the part names no history")?;
+            Ok(Some(Draft { is_idle: is_idle_part(&source)?, scratch, file, lineage }))
         };
         host::background(move || Ok::<_, std::io::Error>(draft())).await?
     }

@@ -285,8 +285,9 @@ pub(crate) fn summary_out(summary: ConversationSummary) -> protocol::Conversatio
         terms: terms_out(model::Terms { is_open: None, ..record.terms }, &Controls::default()),
         muted_until_ms: summary.muted_until_ms,
         pinned: preferences.is_pinned,
-        hidden: preferences.hidden_at == Some(record.tail),
-        marked_unread: preferences.unread_at == Some(summary.read),
+        hidden: preferences.is_hidden(record.tail),
+        marked_unread: preferences.is_marked_unread(summary.read),
+        new_ttl_ms: record.new_ttl_ms,
         cleared_to: preferences.cleared_to,
         retention: (record.retention != model::Retention::Forever)
             .then(|| retention_out(record.retention)),

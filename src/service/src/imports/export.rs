@@ -191,7 +191,7 @@ impl Export<'_, '_> {
                 role: role_out(if is_direct { Role::Member } else { member.role }),
                 joined_at_ms: member.joined_at_ms,
                 read,
-                marked_unread: preferences.unread_at == Some(read),
+                marked_unread: preferences.is_marked_unread(read),
                 joined_after: if self.has_restrictions { view.joined_after(id, user)? } else { 0 },
                 cleared_to: preferences.cleared_to,
                 muted_until_ms: view.shown_mute(id, (user, member.role), self.now_ms)?,
@@ -199,7 +199,7 @@ impl Export<'_, '_> {
                 mentions_only: view.mentions_only(id, user)?,
                 label: view.member_label(id, user)?.map(Into::into),
                 pinned: preferences.is_pinned,
-                hidden: preferences.hidden_at == Some(record.tail),
+                hidden: preferences.is_hidden(record.tail),
             }));
         }
         if self.has_restrictions && record.kind != ConversationKind::Direct {

@@ -68,9 +68,9 @@ impl Write for SendMessage {
         let FullAnswer { answer, extras } = validate(self)?;
         let Answer { mut target, client_id, body, content_type, ttl_ms } = answer;
         let (user, attempt) = (by.user.clone(), by.attempt);
-        // Until all nodes are upgraded, it is ignored, as older nodes do.
-        let keeps_unread =
-            self.keep_unread && self.thread.is_some() && by.version >= version::THREAD_REPLIES;
+        // Until all nodes are upgraded, only this command leaves earlier messages unread.
+        let keeps_unread = self.keep_unread
+            && (version::THREAD_REPLIES..version::SAFE_DEFAULTS).contains(&by.version);
         if by.rewrite.is_none() && !keeps_unread && extras == Extras::default() {
             return Ok(Command::Send {
                 sender: user,

@@ -82,7 +82,7 @@ impl Query for Typing {
     /// # Errors
     /// What a `send` there would be refused with, and what keeps this node from reading its store.
     async fn answer(self, by: Reader<'_>) -> Result<Empty, ErrorBody> {
-        let Reader { service, user, seen, deadline, .. } = by;
+        let Reader { service, user, is_privileged, seen, deadline, .. } = by;
         let ok = Ok(Empty::default());
         let typist = (conversation_id(&self.conversation)?, user);
         service.reads.wait(seen, deadline).await?;
@@ -90,12 +90,17 @@ impl Query for Typing {
         let refused = |why: Rejection| submit_error(&why.into());
         // Throttled: no indicator is sent, and the records that decide the response were just read.
         if service.typing_throttle.was_forwarded(&typist, Instant::now()) {
-            let why = service
-                .reads
-                .read_inline(|view| view.why_not_write(&user, &conversation, now_ms))?;
+            let why = service.reads.read_inline(|view| {
+                view.why_not_write_as(&user, &conversation, now_ms, is_privileged)
+            })?;
             return why.map_or(ok, |why| Err(refused(why)));
         }
-        let read = move |view: &View<'_>| match view.why_not_write(&user, &conversation, now_ms)? {
+        let read = move |view: &View<'_>| match view.why_not_write_as(
+            &user,
+            &conversation,
+            now_ms,
+            is_privileged,
+        )? {
             Some(why) => Ok(Err(why)),
             None => policies::typing_audience(view, &conversation, &user).map(Ok),
         };

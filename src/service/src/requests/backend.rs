@@ -87,7 +87,15 @@ impl Service {
             let notifier = Arc::default();
             let response = table::answer(
                 request,
-                Reader { service: self, user, device: None, notifier, seen: 0, deadline },
+                Reader {
+                    service: self,
+                    user,
+                    device: None,
+                    is_privileged,
+                    notifier,
+                    seen: 0,
+                    deadline,
+                },
             )
             .await;
             by.check_not_revoked(self)?;

@@ -21,6 +21,8 @@ pub struct Reader<'a> {
     pub user: UserId,
     /// `None` for a backend that asks in the user's name.
     pub device: Option<DeviceId>,
+    /// Whether a backend asks with its own permissions in the conversation.
+    pub is_privileged: bool,
     /// Notifies its session of later changes.
     pub notifier: Arc<Notifier>,
     /// The log index of its connection's own writes.

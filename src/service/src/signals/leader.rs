@@ -61,7 +61,7 @@ pub(crate) fn answer(
     let Some(message) = streaming_message(view, key, view.shown_ms())? else { return Ok(None) };
     // The sender may have been muted while the filter was asked.
     if matches!(request, TextRequest::Extend { .. })
-        && !may_still_write(hub, view, &message.sender, &key.0)?
+        && !may_still_write(hub, view, &message.sender, &key.0, true)?
     {
         return Ok(None);
     }

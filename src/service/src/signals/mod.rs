@@ -52,15 +52,16 @@ fn refused(why: Rejection) -> ErrorBody {
     submit_error(&why.into())
 }
 
-/// Whether a user whom the sender's node has admitted may still write.
+/// Whether a user whom the sender's node has admitted may still write. What `may_be_backends` passes where a backend's would.
 fn may_still_write(
     hub: &Hub,
     view: &View<'_>,
     user: &UserId,
     id: &ConversationId,
+    may_be_backends: bool,
 ) -> Result<bool, Fault> {
     let clock_ms = hub.live.clock_ms.load(Ordering::Relaxed) + CLOCK_LAG_MS;
-    Ok(view.why_not_write(user, id, clock_ms)?.is_none())
+    Ok(view.why_not_write_as(user, id, clock_ms, may_be_backends)?.is_none())
 }
 
 /// A message, if it is shown and streaming.
@@ -77,7 +78,7 @@ impl Query for protocol::Signal {
     /// What a `send` there would be refused with; `rate_limited`; `too_large` in a large conversation.
     async fn answer(self, by: Reader<'_>) -> Result<Empty, ErrorBody> {
         by.catch_up(None).await?;
-        let Reader { service, user, device, deadline, .. } = by;
+        let Reader { service, user, device, is_privileged, deadline, .. } = by;
         let conversation = conversation_id(&self.conversation)?;
         let to = field("to", self.to.as_deref().map(user_id).transpose())?;
 
@@ -89,7 +90,7 @@ impl Query for protocol::Signal {
         let now_ms = service.cluster.unix_ms();
         let checked = service.reads.view(move |view| {
             let LiveEvent { conversation, user, .. } = &event;
-            if let Some(why) = view.why_not_write(user, conversation, now_ms)? {
+            if let Some(why) = view.why_not_write_as(user, conversation, now_ms, is_privileged)? {
                 return Ok(Err(refused(why)));
             }
             Ok(match &to {
@@ -118,7 +119,7 @@ pub(crate) fn deliver(
     let mut gaps = Vec::new();
     for LiveEvent { conversation, user, device, content } in events {
         // The sender may have lost the right while the event was on its way.
-        if !may_still_write(hub, view, &user, &conversation)? {
+        if !may_still_write(hub, view, &user, &conversation, device.is_none())? {
             continue;
         }
         let from = (&user, device.as_ref());

@@ -42,8 +42,9 @@ async fn appendable_message(
     restarted_at_ms: Option<u64>,
 ) -> Result<Message, ErrorBody> {
     let (user, key, clock_ms) = (by.user.clone(), key.clone(), by.service.cluster.unix_ms());
+    let is_privileged = by.is_privileged;
     let found = by.service.reads.view(move |view| {
-        if let Some(why) = view.why_not_write(&user, &key.0, clock_ms)? {
+        if let Some(why) = view.why_not_write_as(&user, &key.0, clock_ms, is_privileged)? {
             return Ok(Err(super::refused(why)));
         }
         Ok(match message_for(view, &user, &key, clock_ms)? {

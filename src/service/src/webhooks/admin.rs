@@ -87,8 +87,7 @@ impl Service {
         let paused = paused.then(|| crate::admin::PAUSED.to_owned());
         let request =
             WebhookSettings { user, url: url.clone(), secrets: Vec::new(), kinds, paused };
-        let options = max_bot_chain.map(|max_bot_chain| Options { max_bot_chain });
-        if options.is_some() {
+        if max_bot_chain.is_some() {
             self.read_barrier().await?;
             if self.version() < version::BOT_REPLIES {
                 return Err(submit_error(&Rejection::NotYet(7).into()));
@@ -104,7 +103,10 @@ impl Service {
             Ok::<_, ErrorBody>((WebhookSettings { secrets, ..request.clone() }, None, new))
         })
         .await?;
-        if let Some(options) = options {
+        if max_bot_chain.is_some() || secret.is_none() {
+            let old = Options::of(self, &id).await?;
+            let max_bot_chain = max_bot_chain.unwrap_or(old.max_bot_chain);
+            let options = Options { max_bot_chain, resets: old.resets + 1 };
             settings::keep(self, MetadataKey::Webhook(id), Some(&options)).await?;
         }
         Ok(WebhookSet { id: name, url, secret })

@@ -186,11 +186,13 @@ fn active_webhook(service: &Service, id: &WebhookId) -> Option<(Webhook, FeedSta
     (service.leads() && hook.settings.paused.is_none()).then_some((hook, status))
 }
 
-/// Waits before the next try, unless somebody changes the webhook meanwhile.
+/// Waits before the next try, unless somebody sets the webhook meanwhile.
 async fn back_off(service: &Service, id: &WebhookId, pause: Duration) {
-    let (until, before) =
-        (Instant::now() + pause, active_webhook(service, id).map(|(hook, _)| hook));
-    while Instant::now() < until && active_webhook(service, id).map(|(hook, _)| hook) == before {
+    let state = async || {
+        (active_webhook(service, id).map(|(hook, _)| hook), Options::of(service, id).await.ok())
+    };
+    let (until, before) = (Instant::now() + pause, state().await);
+    while Instant::now() < until && state().await == before {
         sleep(POLL_INTERVAL.min(pause)).await;
     }
 }
@@ -313,7 +315,7 @@ impl DeliveryStep<'_> {
         if self.replied_ranges().await?.iter().any(|&(from, to)| from < next && taken < to) {
             return Some(Vec::new());
         }
-        let Options { max_bot_chain } = Options::of(service, id).await.ok()?;
+        let Options { max_bot_chain, .. } = Options::of(service, id).await.ok()?;
         let (hooks, chains) = (service.cluster.store().feed().webhooks, &service.webhooks.chains);
         let bots = hooks.iter().filter_map(|(_, hook)| hook.settings.user.as_ref());
         let link = chains.lock().link(events, |user| bots.clone().any(|it| it.as_str() == user));

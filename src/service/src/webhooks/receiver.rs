@@ -20,11 +20,13 @@ use crate::{Service, settings};
 pub(crate) struct Options {
     /// The maximum length of a [chain](crate::bots::chain) of bot replies; 0 is unlimited.
     pub max_bot_chain: u32,
+    /// How often the webhook was set again, which ends the wait after a failed call even if nothing has changed.
+    pub resets: u64,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { max_bot_chain: 100 }
+        Self { max_bot_chain: 100, resets: 0 }
     }
 }
 

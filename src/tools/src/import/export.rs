@@ -349,9 +349,6 @@ impl Exporter<'_> {
             named.insert(member.user.clone());
         }
         let cleared_to = Some(numbers.up_to(member.cleared_to)).filter(|number| *number > 0);
-        if member.left && cleared_to.is_none() && member.muted_until_ms.is_none() {
-            return Ok(());
-        }
         self.counts.members += 1;
         let [read, joined_after] = [member.read, member.joined_after]
             .map(|seq| (!member.left).then(|| numbers.up_to(seq)));

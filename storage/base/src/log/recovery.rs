@@ -9,7 +9,7 @@
 //!   write was never acknowledged, and is truncated.
 //! - Segments from an interrupted purge remain, perhaps with gaps. They are removed.
 //!
-//! Everything else is [`Fault::Corrupt`], with file and offset. One case is ambiguous: corruption of only the newest
+//! Everything else is [`Fault::Corrupt`], with file and offset, also a missing newest segment. One case is ambiguous: corruption of only the newest
 //! frame looks like a torn write, and loses that frame.
 //!
 //! Data that was read may not be durable: a killed process leaves it in the page cache, and a failed sync leaves it
@@ -64,10 +64,28 @@ pub(super) struct Recovered {
 pub(super) fn recover(segments: &Segments, cache_bytes: usize) -> Result<Recovered, Fault> {
     let mut numbers = segments.list()?;
     let unfinished = take_unfinished(segments, &mut numbers)?;
+    let marked = segments.marked()?;
+    if numbers.last().copied().unwrap_or(0) < marked {
+        let what = unfinished.map_or("the log's newest file is missing", |it| it.what);
+        return Err(segments.corrupt(marked, 0, what));
+    }
+    let recovered = replay(segments, &numbers, unfinished, cache_bytes)?;
+    if marked < recovered.active.number {
+        segments.mark(marked, recovered.active.number)?;
+    }
+    Ok(recovered)
+}
+
+fn replay(
+    segments: &Segments,
+    numbers: &[u32],
+    unfinished: Option<Unfinished>,
+    cache_bytes: usize,
+) -> Result<Recovered, Fault> {
     let Some(&newest) = numbers.last() else {
         return create_empty_log(segments, unfinished, cache_bytes);
     };
-    let run = numbers.len() - consecutive_suffix_len(&numbers);
+    let run = numbers.len() - consecutive_suffix_len(numbers);
     let (leftover, live) = numbers.split_at(run);
     let mut replay = Replay::begin(segments, live[0], cache_bytes)?;
     for &number in &live[..live.len() - 1] {

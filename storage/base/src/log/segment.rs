@@ -3,6 +3,9 @@
 //! A segment exists once its header and then its directory are synced; only then are frames written. Its file may be
 //! new, zero-filled in advance, or recycled from a purged segment with the old frames still in it. All errors name the
 //! file.
+//!
+//! No segment can show that its successor is missing. So an empty file, the *mark*, has the newest segment's number in its
+//! name, before that segment gets a frame.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,6 +26,9 @@ use crate::fs::{Disk, DiskFile, OpenMode};
 const WINDOW_BYTES: usize = 1024 * 1024;
 /// The allowed segment lengths. A record's offset must fit in 32 bits.
 const SEGMENT_BYTES: std::ops::RangeInclusive<u64> = HEADER_BYTES + 128..=1 << 30;
+
+/// The ending of the mark's name.
+const MARK: &str = ".newest";
 
 /// Zeros that are synced at a time, in bytes.
 const SPARE_STEP_BYTES: u64 = 256 * 1024;
@@ -214,6 +220,23 @@ impl Segments {
         // Nothing depends on the file yet, so the whole write can be retried after a shortage.
         self.retry_policy.retry_while(is_shortage, || file.write_at(0, &block)).map_err(failed)?;
         file.sync().map_err(failed)?;
+        self.sync_dir()
+    }
+
+    /// The number of the segment that was marked last; 0 in a log of an earlier release.
+    pub(super) fn marked(&self) -> Result<u32, Fault> {
+        Ok(self.numbers(MARK)?.last().copied().unwrap_or(0))
+    }
+
+    /// Durably moves the mark from the segment `old`, which may be 0, to one that exists.
+    pub(super) fn mark(&self, old: u32, number: u32) -> Result<(), Fault> {
+        let path = |number: u32| self.dir.join(format!("{number:010}{MARK}"));
+        let mark = || match old {
+            0 => self.disk.open(&path(number), OpenMode::Truncate).map(drop),
+            _ => self.disk.rename(&path(old), &path(number)),
+        };
+        let failed = |source| Fault::io(format!("create {}", path(number).display()), source);
+        self.retry_policy.retry_while(is_shortage, mark).map_err(failed)?;
         self.sync_dir()
     }
 

@@ -155,7 +155,7 @@ mod tests {
         disk.disk.fill_at(disk.disk.operations() + 2);
         let waiting = append(&log, 2);
         assert!(waiting.recv_timeout(Duration::from_millis(250)).is_err());
-        assert_eq!(disk.list(Path::new("log")).unwrap().len(), 1);
+        assert_eq!(disk.list(Path::new("log")).unwrap(), ["0000000001.log", "0000000001.newest"]);
         disk.disk.make_room();
         waiting.recv().unwrap().unwrap();
     }

@@ -175,6 +175,7 @@ impl Writer {
             state: self.ledger.state().clone(),
         };
         let (file, len) = self.create_segment(&header, record_len)?;
+        self.segments.mark(self.active.number, header.number)?;
         self.shared.add_segment(header.number, file.clone(), len);
         let SegmentHeader { number, salt, .. } = header;
         self.active = Active { number, file, salt, offset: HEADER_BYTES, len };

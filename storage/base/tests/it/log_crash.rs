@@ -245,7 +245,8 @@ fn written_segments() -> (SimDisk, Vec<(String, Vec<u8>)>) {
         run(&log, &Op::Append(vec![entry(1, index, vec![index as u8; 100])])).unwrap();
     }
     drop(log);
-    let names = disk.list(Path::new(DIR)).unwrap();
+    let mut names = disk.list(Path::new(DIR)).unwrap();
+    assert_eq!(names.pop(), Some(format!("{:010}.newest", names.len())));
     assert!(names.len() >= 3);
     let files = names.iter().map(|name| (name.clone(), bytes_of(&disk, name))).collect();
     (disk, files)
@@ -331,11 +332,30 @@ fn a_lost_page_in_the_log_is_corruption_not_its_end() {
 #[test]
 fn a_segment_that_vanished_is_corruption() {
     let (disk, files) = written_segments();
-    for (name, _) in &files[..files.len() - 1] {
-        let damaged = disk.crash(CrashPolicy::KeepAll);
-        damaged.remove(&Path::new(DIR).join(name)).unwrap();
-        let opened = open(damaged, SEGMENT_BYTES, CACHE_BYTES);
-        assert!(matches!(opened, Err(Fault::Corrupt(_))), "{name}: {opened:?}");
+    let path = |name: &str| Path::new(DIR).join(name);
+    let is_corrupt =
+        |disk| matches!(open(disk, SEGMENT_BYTES, CACHE_BYTES), Err(Fault::Corrupt(_)));
+    let without_any = disk.crash(CrashPolicy::KeepAll);
+    for (name, _) in &files {
+        let [removed, emptied] = [(); 2].map(|()| disk.crash(CrashPolicy::KeepAll));
+        removed.remove(&path(name)).unwrap();
+        emptied.open(&path(name), OpenMode::Truncate).unwrap();
+        assert!(is_corrupt(removed) && is_corrupt(emptied), "{name}");
+        without_any.remove(&path(name)).unwrap();
+    }
+    assert!(is_corrupt(without_any));
+}
+
+#[test]
+fn a_log_that_an_earlier_release_wrote_or_continued_gets_its_mark() {
+    let (disk, files) = written_segments();
+    let mark = |number: usize| Path::new(DIR).join(format!("{number:010}.newest"));
+    let [unmarked, continued] = [(); 2].map(|()| disk.crash(CrashPolicy::KeepAll));
+    unmarked.remove(&mark(files.len())).unwrap();
+    continued.rename(&mark(files.len()), &mark(1)).unwrap();
+    for earlier in [unmarked, continued] {
+        drop(open(earlier.clone(), SEGMENT_BYTES, CACHE_BYTES).unwrap());
+        assert_eq!(earlier.list(Path::new(DIR)).unwrap(), disk.list(Path::new(DIR)).unwrap());
     }
 }
 

@@ -116,6 +116,7 @@ pub(crate) fn activate(tx: &mut Tx<'_>, version: u32) -> Result<Reply, Refusal> 
     legacy::names::begin_migration(tx, version)?;
     legacy::expiry::begin_migration(tx, version)?;
     crate::files::gc_index::begin_migration(tx, version)?;
+    crate::files::protection::begin_migration(tx, version)?;
     let state = &mut tx.ledger.state;
     if version >= version::OWN_REVOCATIONS
         && state.since(version::CONDITIONS)

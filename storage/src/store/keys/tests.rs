@@ -59,6 +59,19 @@ fn every_table_keeps_its_bytes() {
 }
 
 #[test]
+fn the_records_of_edits_reads_and_holders_keep_their_keys() {
+    use crate::{files, messages};
+    let (user, id): (UserId, ConversationId) = ("u".parse().unwrap(), "g".parse().unwrap());
+    let seq = 258_u64.to_be_bytes();
+    assert_eq!(messages::keys::former_answer(&id, 258), [b"\x0d\xaa\x01g", &seq[..]].concat());
+    assert_eq!(messages::keys::field_versions(&id, 258), [b"\x0d\xab\x01g", &seq[..]].concat());
+    let own = messages::keys::older_own_unread(&user, &id, 258);
+    assert_eq!(own, [b"\x0d\xac\x01u\x01g", &seq[..]].concat());
+    let holder = files::keys::holder(files::FileId([7; 16]), &id, 258);
+    assert_eq!(holder, [b"\x0d\xad\x00", &[7; 16][..], b"\x01g", &seq].concat());
+}
+
+#[test]
 fn the_metadata_records_of_version_10_keep_their_keys() {
     let user_id: UserId = "bob".parse().unwrap();
     let id: ConversationId = "g-0-1".parse().unwrap();

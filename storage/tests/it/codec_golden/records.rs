@@ -39,6 +39,7 @@ pub(super) fn records(vectors: &mut Vectors) {
         existence: Existence::Lasting,
         terms: Terms::default(),
         let_go: LetGo::default(),
+        new_ttl_ms: None,
     };
     vectors.add("ConversationRecord", &conversation);
     let member = Member { role: Role::Admin, joined_at_ms: 1_760_000_000_000 };
@@ -81,7 +82,10 @@ pub(super) fn records(vectors: &mut Vectors) {
     let under = ConversationRecord { terms: terms(), ..renewed };
     vectors.add("ConversationRecord under terms", &under);
     let let_go = LetGo { places: 7, to: 8, former: Some((9, 60_000)) };
-    vectors.add("ConversationRecord reduced", &ConversationRecord { let_go, ..under });
+    let reduced = ConversationRecord { let_go, ..under };
+    vectors.add("ConversationRecord reduced", &reduced);
+    let disappearing = ConversationRecord { new_ttl_ms: Some(1_000), ..reduced };
+    vectors.add("ConversationRecord with a lifetime for new messages", &disappearing);
     let relation = Relation {
         contact: Contact::Wanted,
         text: Some("hi".into()),

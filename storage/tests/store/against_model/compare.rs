@@ -380,7 +380,10 @@ fn compare_conversation_list(store: &Store, model: &Model, who: &UserId, now_ms:
             model.ambiguous_expiry_count(&entry.id) + model.untracked_expiry_count(&entry.id)
         })
         .sum();
-    let sum: u64 = expected.iter().map(|entry| entry.unread).sum();
+    let counted = |it: &ListEntry| {
+        super::governance::badge(&model.preferences_for(who, &it.id), it.read, it.tail, it.unread)
+    };
+    let sum: u64 = expected.iter().map(counted).sum();
     assert!(total.abs_diff(sum) <= tolerance, "unread total: {total} of {who}, not {sum}");
     for (expected, found) in expected.iter_mut().zip(&listed) {
         let (ambiguous, unrecorded_ends) = (

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use roost_storage::model::{ConversationId, UserId};
+use roost_storage::notifications::Preferences;
+use roost_storage::receipts::UnreadSum;
 use roost_storage::store::{HistoryRange, Store};
 
 use crate::model::Model;
@@ -13,6 +15,8 @@ pub(super) fn conversation(store: &Store, model: &Model, id: &ConversationId, no
         model.controls(id),
         "controls of {id}"
     );
+    let record = store.view(|view| view.conversation(id)).unwrap();
+    assert!(record.is_none_or(|it| it.new_ttl_ms == model.new_ttl_ms(id)), "new lifetime in {id}");
     for (user, _) in model.members(id).iter().take(8) {
         let label = store.view(|view| view.label_for(id, user)).unwrap();
         assert_eq!(label.as_deref(), model.label_for(id, user), "label of {id} for {user}");
@@ -23,6 +27,15 @@ pub(super) fn conversation(store: &Store, model: &Model, id: &ConversationId, no
     }
 }
 
+/// What a conversation adds to its member's badge.
+pub(super) fn badge(preferences: &Preferences, read: u64, tail: u64, unread: u64) -> u64 {
+    match unread {
+        _ if preferences.hidden_at == Some(tail) => 0,
+        0 => u64::from(preferences.unread_at == Some(read)),
+        _ => unread,
+    }
+}
+
 /// Each label's lists and total must be that part of the unfiltered ones.
 pub(super) fn lists(store: &Store, model: &Model, user: &UserId, now_ms: u64) {
     for label in [Some("a"), Some("b")] {
@@ -30,12 +43,17 @@ pub(super) fn lists(store: &Store, model: &Model, user: &UserId, now_ms: u64) {
             |id: &&ConversationId| model.is_member(user, id) && model.label_for(id, user) == label;
         let expected: BTreeSet<_> = model.conversation_ids().filter(has_label).cloned().collect();
         let compared = store.view(|view| {
-            let (mut by_id, mut by_activity, mut unread) = (Vec::new(), Vec::new(), 0);
+            let (mut by_id, mut by_activity, mut unread) =
+                (Vec::new(), Vec::new(), UnreadSum::default());
             let mut more = true;
             while more {
                 let page;
                 (page, more) = view.labelled((user, label), by_id.last(), 2, now_ms)?;
-                unread += page.iter().map(|it| it.unread).sum::<u64>();
+                for it in &page {
+                    let count = badge(&it.wishes, it.read, it.record.tail, it.unread);
+                    unread.all += count;
+                    unread.unmuted += if it.wishes.is_quiet { 0 } else { count };
+                }
                 by_id.extend(page.into_iter().map(|it| it.id));
             }
             more = true;

@@ -171,6 +171,12 @@ impl Model {
             self.check_not_importing(id)?;
             let has_deleted = self.check_exist(self.conversations[id].members.keys()).is_err();
             if !(is_direct && is_keyed_direct(id) && has_deleted) {
+                let known = &self.conversations[id];
+                let is_same = match (is_direct, known.kind == ConversationKind::Direct) {
+                    (true, true) => known.members.keys().eq(&all_members),
+                    (one, other) => one == other,
+                };
+                require_valid(is_same || !self.safeguards.are_active)?;
                 let reply = Reply::Created { conversation: id.clone(), duplicate: true };
                 return self.record_request(owner, client_id, request, attempt, reply);
             }
@@ -232,6 +238,7 @@ impl Model {
         for user in members.keys() {
             self.users.entry(user.clone()).or_default();
         }
+        self.safeguards.new_ttls.remove(id);
         self.emit_event(Event::Conversation(id.clone(), ConversationChange::Created));
         self.report_members(id, members.keys(), MemberChange::Joined);
         match self.conversations.get_mut(id) {

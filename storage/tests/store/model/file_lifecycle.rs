@@ -128,9 +128,7 @@ impl Model {
                 if actor.user().is_some() && actor.user() != owner.as_ref() {
                     return Err(no_file());
                 }
-                if actor.user().is_some() && self.governed.protected_files.contains(&id) {
-                    return Err(super::forbidden());
-                }
+                actor.user().map_or(Ok(()), |user| self.check_file_removal(user, id))?;
                 self.lifecycle.removed.insert(id);
                 self.delete_file(id);
                 return self.drop_files(upload.file.thumbnail.as_slice());
@@ -170,7 +168,7 @@ impl Model {
                 );
             }
             FileCommand::ReleaseKept { files } => self.lifecycle.release(files, self.settled_ms()),
-            FileCommand::Index => {}
+            FileCommand::Index => self.index_holders(),
             other => panic!("the model lacks {other:?}"),
         }
         Ok(Reply::Done)

@@ -23,7 +23,7 @@ use super::{Model, bad_request, forbidden, is_visible, too_large, unsupported_ve
 /// The files of a message that all devices have.
 #[derive(Debug)]
 pub(super) struct Delivered {
-    files: Vec<FileId>,
+    pub(super) files: Vec<FileId>,
     pub(super) sender: Option<UserId>,
     until_ms: u64,
 }

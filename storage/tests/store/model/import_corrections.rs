@@ -232,6 +232,10 @@ impl Model {
             }
             known.departures.entry(user.clone()).or_insert(0);
             self.users.entry(user.clone()).or_default();
+            if self.safeguards.are_active {
+                known.former_members.insert(user.clone());
+                known.left_after.insert(user.clone(), 0);
+            }
             known
                 .muted
                 .extend((*muted_until_ms > self.now_ms).then(|| (user.clone(), *muted_until_ms)));

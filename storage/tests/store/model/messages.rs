@@ -113,8 +113,14 @@ impl Model {
         self.protect_files((&sender, &id), &extras);
         self.users.entry(sender.clone()).or_default();
         self.threads.record_send(&id, seq, &extras);
+        let ttl_ms = ttl_ms.into_iter().chain(self.new_ttl_ms(&id)).min();
+        let keeps_unread = self.has_unread_before(&sender, &id, seq);
+        if keeps_unread {
+            self.threads.own_unread.entry((sender.clone(), id.clone())).or_default().push(seq);
+        }
         let conversation = self.live(&id)?;
         match conversation.members.get_mut(&sender) {
+            Some(_) if keeps_unread => {}
             Some((_, read)) => *read = seq,
             // The sender's deletion must visit this conversation, as if it had left at the start.
             None => drop(conversation.departures.entry(sender.clone()).or_insert(0)),
@@ -193,6 +199,8 @@ impl Model {
         }
         let (is_stopped, detects_rewrites) =
             (self.threads.stopped.contains(&(id.clone(), seq)), self.threads.supports_stops);
+        let versions = self.field_versions(id, seq);
+        let is_users = self.safeguards.are_active && !by_backend && !self.governed.by_backend;
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let (role, _) = &conversation.members[&user];
@@ -202,8 +210,11 @@ impl Model {
         let (_, message) = message
             .filter(|(_, message)| is_visible(&with_retention(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
-        let mut ends_streaming = false;
+        let (old, mut ends_streaming) = (message.clone(), false);
         match revision {
+            _ if is_users && message.is_system() && !(is_recall && role.runs()) => {
+                return Err(forbidden());
+            }
             Revision::Edit { .. } if message.sender != user || is_stopped => {
                 return Err(forbidden());
             }
@@ -231,6 +242,9 @@ impl Model {
         }
         if event.is_some() {
             self.governed.record_change(id, seq);
+        }
+        if !is_recall {
+            self.finish_edit(id, (old, versions), true, false);
         }
         self.notify_of_revision(id, seq as usize - 1, ends_streaming);
         let reply = Reply::Revised { seq: self.tail(&user), at_ms };

@@ -76,7 +76,14 @@ impl Model {
         }
         let (shown_ms, is_v6) = (self.visibility_time_ms(), self.cleanup.is_supported);
         let old = self.live(id)?.retention;
+        let (requested, retention) = (retention, self.stored_retention(actor, id, retention)?);
+        let new_ttl_ms = requested.ttl_ms().filter(|_| requested != retention);
+        let old_ttl_ms = self.safeguards.new_ttls.remove(id);
+        self.safeguards.new_ttls.extend(new_ttl_ms.map(|ms| (id.clone(), ms)));
         if old == retention {
+            if old_ttl_ms != new_ttl_ms {
+                self.notify_members(id, &Reference::Changed(id.clone()));
+            }
             return Ok(Reply::Done);
         }
         let ordered_ttl_ms = old.ttl_ms().filter(|ttl_ms| !self.is_out_of_order(*ttl_ms));

@@ -198,6 +198,9 @@ impl Model {
 
     /// Posts, then restores the sender's read position if it skipped unread messages.
     pub(super) fn post_keeping_unread(&mut self, post: Command) -> Outcome {
+        if self.safeguards.are_active {
+            return self.command(post);
+        }
         let Command::Post { user, .. } = post.clone() else { unreachable!("a post") };
         let read_in = |(id, conversation): (&ConversationId, &super::Conversation)| {
             Some((
@@ -213,14 +216,16 @@ impl Model {
             && tail < *seq
         {
             self.live(id)?.members.get_mut(&user).unwrap().1 = read;
-            self.threads.own_unread.entry((user, id.clone())).or_default().push(*seq);
+            let own = self.threads.own_unread.entry((user, id.clone())).or_default();
+            own.push(*seq);
+            own.drain(..own.len().saturating_sub(MAX_OWN_UNREAD));
         }
         Ok(reply)
     }
 
     pub(super) fn is_own_unread(&self, user: &UserId, id: &ConversationId, seq: u64) -> bool {
         let own = self.threads.own_unread.get(&(user.clone(), id.clone()));
-        own.is_some_and(|own| own.iter().rev().take(MAX_OWN_UNREAD).any(|it| *it == seq))
+        own.is_some_and(|own| own.contains(&seq))
     }
 
     pub(super) fn amend(&mut self, versioned: VersionedEdit) -> Outcome {
@@ -268,7 +273,10 @@ impl Model {
         self.check_not_importing(&id)?;
         let message = self.visible_message(user, &id, seq)?;
         if user.is_some_and(|user| {
-            *user != message.sender && !(only_stops && self.may_stop(user, &id, message))
+            let is_reserved =
+                message.is_system() && self.safeguards.are_active && !self.governed.by_backend;
+            (*user != message.sender || is_reserved)
+                && !(only_stops && self.may_stop(user, &id, message))
         }) {
             return Err(forbidden());
         }
@@ -280,7 +288,19 @@ impl Model {
             }
         }
         let followed = follows.and_then(|it| Some(self.remembered(&requester, &it)?.number));
-        if version.is_some() && ![version, followed].contains(&Some(self.version_of(&id, seq))) {
+        let (current, before) =
+            (self.version_of(&id, seq), (message.clone(), self.field_versions(&id, seq)));
+        let replaced = [body.is_some() || interrupts, data.is_some()];
+        let replaces_nothing_newer = self.safeguards.are_active
+            && user.is_some()
+            && !self.governed.by_backend
+            && version < Some(current)
+            && (0..2)
+                .all(|field| !replaced[field] || Some(before.1[field]) <= version.max(followed));
+        if version.is_some()
+            && ![version, followed].contains(&Some(current))
+            && !replaces_nothing_newer
+        {
             return Err(Rejection::Outdated);
         }
         let was_streaming = message.progress() == Progress::Streaming;
@@ -310,6 +330,7 @@ impl Model {
         conversation.changes.extend(event.map(|event| (index, event)));
         let message = &mut conversation.messages[index];
         let earlier_ms = message.more.as_ref().and_then(|more| more.edited_at_ms);
+        let has_body = body.is_some();
         let ends_streaming =
             edit(message, body, interrupts || is_stopped, replaces, at_ms) && !restarts;
         let restarted_ms = restarts.then(|| at_ms.max(earlier_ms.map_or(0, |ms| ms + 1)));
@@ -327,6 +348,7 @@ impl Model {
             self.threads.stopped.remove(&(id.clone(), seq));
             self.threads.stored.insert((id.clone(), index));
         }
+        self.finish_edit(&id, before, has_body, restarts);
         self.notify_of_revision(&id, index, ends_streaming);
         let seq = user.map_or(0, |user| self.tail(user));
         self.record_request(requester, client_id, request, attempt, Reply::Revised { seq, at_ms })?;
