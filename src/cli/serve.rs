@@ -115,7 +115,9 @@ impl Serve {
         check::connection_limit(&config)?;
         check::metrics_port(&config, &extra)?;
         if self.check {
-            return check::check(&config, &extra);
+            check::check(&config, &extra)?;
+            roost_tools::upgrade::changes::show_for_node(&config, &extra).await;
+            return Ok(());
         }
         let node_id = Arc::new(AtomicU64::new(config.node_id));
         start_logging(&config, Arc::clone(&node_id));
@@ -226,6 +228,7 @@ async fn run_node(
     // Recovery may be slow, and is safe to interrupt.
     let mut edge = EdgeOptions::from(config);
     edge.supervisor = supervised.then(supervisor);
+    edge.raises_default_limits = extra.raise_default_limits == Some(true);
     let node = tokio::select! {
         node = Node::start_with_extra(config, keys, edge, extra.clone()) => node?,
         () = request::granted(&config.data, async || !is_repair_due(&config.data)) => return Ok(End::Paused),

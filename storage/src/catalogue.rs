@@ -277,6 +277,7 @@ pub(crate) enum Kind {
     Binding = 147,
     BoundUser = 148,
     Invitations = 149,
+    Consent = 160,
     FormerAnswer = 170,
     FieldVersions = 171,
     OlderOwnUnread = 172,

@@ -6,6 +6,7 @@ use crate::bots::{Hook, ask, wait_for_newest_version};
 use crate::cluster::Cluster;
 use crate::events::wait_for_webhooks;
 use crate::support::{JsonClient, TestNode, eventually};
+use crate::user_limits::show_presence_to_anyone;
 
 /// How long a notification waits for a user who is present.
 const GRACE_MS: u64 = 5_000;
@@ -41,6 +42,7 @@ fn notified(hook: &Hook, body: &str) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_connection_has_presence_only_while_it_is_in_the_foreground() {
     let cluster = Cluster::start(3).await;
+    show_presence_to_anyone(cluster.node(0)).await;
     let (here, there) = (cluster.node(0), cluster.node(1));
     let mut bob = there.client("bob", "phone").await;
     let mut ann = pocket(here, "ann").await;

@@ -201,7 +201,7 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
     let node = TestNode::start().await;
     let filter = Arc::new(MockFilter::default());
     let url = listen(&filter).await;
-    set_filter(&node, &filter, json!({ "url": url })).await;
+    set_filter(&node, &filter, json!({ "url": url, "kinds": ["message"] })).await;
     let mut alice = node.client("alice", "phone").await;
     let creation = json!({ "kind": "group", "members": ["bob"], "client_id": "g", "name": "spam" });
     let id =
@@ -216,7 +216,7 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
     assert_eq!(filter.calls.lock().pop(), Some(message));
 
     let kinds = json!(["profile", "conversation", "relation", "reaction"]);
-    set_filter(&node, &filter, json!({ "url": url, "kinds": kinds })).await;
+    set_filter(&node, &filter, json!({ "url": url })).await;
     assert_eq!(node.admin_request("GET", "/v1/filter", None).await["kinds"], kinds);
     let (picture, data) = ("https://a.example/b.png", json!({ "about": "me" }));
     let described = json!({ "conversation": id, "picture": picture, "data": data });

@@ -50,7 +50,7 @@ struct Start {
 impl World {
     async fn new() -> Self {
         let seed = std::env::var("ROOST_TEST_SEED").map_or(1, |seed| seed.parse().unwrap());
-        let node = TestNode::start().await;
+        let node = TestNode::start_with(|edge| edge.raises_default_limits = false).await;
         wait_for_newest_version(&node).await;
         let preset = node.admin_request("GET", "/v1/policies/presets/public", None).await;
         node.admin_request("PUT", "/v1/policies", Some(preset.clone())).await;

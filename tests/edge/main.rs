@@ -28,6 +28,8 @@ mod access_table;
 mod strangers;
 mod rights;
 mod policies;
+mod safe_defaults;
+mod disk_shares;
 mod settings_consistency;
 mod concurrent;
 mod budget;

@@ -5,6 +5,7 @@ use tokio::time::Instant;
 
 use crate::cluster::Cluster;
 use crate::support::{JsonClient, NEVER, TestNode, code};
+use crate::user_limits::show_presence_to_anyone;
 
 /// Creates a group of these users and the client's own user.
 async fn group(client: &mut JsonClient, members: &[&str]) -> Value {
@@ -74,6 +75,7 @@ async fn frequent_typing_requests_succeed_but_are_throttled() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn presence_lists_online_devices_and_then_pushes_changes() {
     let node = TestNode::start().await;
+    show_presence_to_anyone(&node).await;
     let mut alice = node.client("alice", "phone").await;
     let _bob = node.client("bob", "phone").await;
     let asked = json!({ "users": ["bob", "carol", "bob"] });
@@ -100,6 +102,7 @@ async fn presence_lists_online_devices_and_then_pushes_changes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_quick_reconnect_is_not_reported_as_offline() {
     let node = TestNode::start().await;
+    show_presence_to_anyone(&node).await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
     let carol = node.client("carol", "phone").await;
@@ -118,6 +121,7 @@ async fn a_quick_reconnect_is_not_reported_as_offline() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn official_accounts_and_mini_programs_are_neither_online_nor_offline() {
     let node = TestNode::start().await;
+    show_presence_to_anyone(&node).await;
     let mut alice = node.client("alice", "phone").await;
     assert!(devices(&mut alice, "shop").await.is_empty());
     for kind in ["official_account", "mini_program"] {
@@ -134,6 +138,7 @@ async fn official_accounts_and_mini_programs_are_neither_online_nor_offline() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn watches_accumulate_up_to_a_limit_and_an_empty_request_clears_them() {
     let node = TestNode::start().await;
+    show_presence_to_anyone(&node).await;
     let mut alice = node.client("alice", "phone").await;
     let users = |from: u32| json!({ "users": (from..from + 1_000).collect::<Vec<_>>() });
     let named = |from: u32| {
@@ -159,6 +164,7 @@ async fn watches_accumulate_up_to_a_limit_and_an_empty_request_clears_them() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn typing_and_presence_reach_clients_of_other_nodes() {
     let cluster = Cluster::start(3).await;
+    show_presence_to_anyone(cluster.node(0)).await;
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let mut bob = cluster.node(1).client("bob", "phone").await;
     let group = group(&mut alice, &["bob", "carol"]).await;
@@ -183,6 +189,7 @@ async fn typing_and_presence_reach_clients_of_other_nodes() {
 async fn the_users_of_a_node_that_dies_go_offline_and_nobody_waits_long_for_it() {
     // An answer that waited for the dead node until the request's deadline would never come.
     let mut cluster = Cluster::start_with(3, |edge| edge.request_timeout = NEVER).await;
+    show_presence_to_anyone(cluster.node(0)).await;
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let _bob = cluster.node(1).client("bob", "phone").await;
     let _carol = cluster.node(2).client("carol", "phone").await;

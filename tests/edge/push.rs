@@ -42,8 +42,6 @@ fn event_fields(hook: &Hook, user: &str, field: &str) -> Vec<Value> {
 async fn a_notification_reaches_the_right_devices_and_no_others() {
     let node = TestNode::start().await;
     wait_for_newest_version(&node).await;
-    let policies = json!({ "push_tokens": "exclusive", "blocks": "strict" });
-    node.admin_request("PUT", "/v1/policies", Some(policies)).await;
     let _sleeping = connect_with_push_token(&node, "bob", "phone", "bob").await;
     let mut tablet = connect_with_push_token(&node, "bob", "tablet", "tablet").await;
     let members = ["bob", "quiet", "named", "blocker", "suspended", "former", "present", "gone"];

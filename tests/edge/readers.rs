@@ -132,8 +132,6 @@ async fn a_strict_block_looks_like_not_having_read() {
         fixture.act(user, "read", json!({ "seq": 1 })).await;
     }
     group.request("bob", json!({ "set_relation": { "user": "ann", "blocked": true } })).await;
-    assert_eq!(direct.seen_by("ann", 1, false).await, json!([1, 0, ["bob"]]));
-    node.admin_request("PUT", "/v1/policies", Some(json!({ "blocks": "strict" }))).await;
     assert_eq!(direct.seen_by("ann", 1, true).await, json!([0, 1, ["bob"]]));
     assert_eq!(group.seen_by("ann", 1, false).await, json!([1, 2, ["cy"]]));
     assert_eq!(group.seen_by("ann", 1, true).await, json!([1, 2, ["bob", "di"]]));

@@ -29,8 +29,6 @@ states! {
     Blocked,
     /// Only admins write.
     ReadOnly,
-    /// Like the previous state, under the policy `edits=writers`.
-    Frozen,
     /// Only admins add members and change the conversation.
     Restricted,
     /// Joined again under `history: joined`, so the first message is hidden.
@@ -126,7 +124,7 @@ fn operation(kind: Kind) -> (Value, Requirement) {
 }
 
 /// The expected result for each permission and user state.
-fn expected(needs: Requirement, state: State) -> &'static str {
+fn expected(needs: Requirement, state: State, by_http: bool) -> &'static str {
     const OK: &str = "ok";
     const OUT: &str = "not_a_member";
     const NO: &str = "forbidden";
@@ -139,8 +137,9 @@ fn expected(needs: Requirement, state: State) -> &'static str {
         State::Member | State::Unmuted => 2,
         State::Muted => 3,
         State::Blocked => 4,
-        State::ReadOnly => 5,
-        State::Frozen => 6,
+        // A backend may still edit in the user's name.
+        State::ReadOnly if by_http => 5,
+        State::ReadOnly => 6,
         State::Restricted => 7,
         State::Newcomer | State::Cleared => 8,
         State::Admin => 9,
@@ -241,7 +240,7 @@ async fn set_up(node: &TestNode, user: &str, state: State) -> String {
         State::Blocked => {
             act("alice", Kind::SetRelation, json!({ "user": user, "blocked": true })).await;
         }
-        State::ReadOnly | State::Frozen => drop(terms(json!({ "write": "admins" })).await),
+        State::ReadOnly => drop(terms(json!({ "write": "admins" })).await),
         State::Restricted => drop(terms(json!({ "add": "admins", "change": "admins" })).await),
         State::Newcomer => {
             terms(json!({ "history": "joined" })).await;
@@ -253,8 +252,6 @@ async fn set_up(node: &TestNode, user: &str, state: State) -> String {
         State::AdminOnAdmin => drop((role(user, "admin").await, role("zoe", "admin").await)),
         State::Owner => drop(role(user, "owner").await),
     }
-    let edits = if state == State::Frozen { "writers" } else { "senders" };
-    node.admin_request("PUT", "/v1/policies", Some(json!({ "edits": edits }))).await;
     id.as_str().unwrap().to_owned()
 }
 
@@ -271,8 +268,6 @@ async fn every_operation_rejects_unauthorized_users() {
             let conversation = Box::pin(set_up(&node, &user, state)).await;
             let mut client = node.client(&user, "laptop").await;
             let mut quic = crate::quic::Client::connected(&node, &user).await;
-            // No policy governs a backend.
-            let state = if by_http && state == State::Frozen { State::ReadOnly } else { state };
             let reply = json!({ "conversation": conversation, "client_id": "p", "body": "hi", "reply_to": 1 });
             let all = operations()
                 .into_iter()
@@ -283,7 +278,7 @@ async fn every_operation_rejects_unauthorized_users() {
                 let expected = match kind == Kind::Connect || by_http && devices_own.contains(&kind)
                 {
                     true => "bad_request",
-                    false => expected(needs, state),
+                    false => expected(needs, state, by_http),
                 };
 
                 let response = match interface {

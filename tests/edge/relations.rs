@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::messages::ask;
 use crate::support::{JsonClient, TestNode, bodies, code};
+use crate::user_limits::show_presence_to_anyone;
 
 /// Reads the client's relation to a user.
 async fn relation(client: &mut JsonClient, user: &str) -> Value {
@@ -54,6 +55,7 @@ async fn a_contact_request_is_sent_and_accepted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_block_holds_for_messages_groups_typing_and_presence() {
     let node = TestNode::start().await;
+    show_presence_to_anyone(&node).await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
     let message = |name: &str| json!({ "to": "alice", "client_id": name, "body": "hi" });

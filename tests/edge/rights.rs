@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::messages::ask;
 use crate::support::{JsonClient, TestNode, code};
+use crate::user_limits::show_presence_to_anyone;
 
 /// Sends a request that must succeed, and returns its `ok` body.
 async fn expect_ok(client: &mut JsonClient, operation: &str, fields: Value) -> Value {
@@ -29,6 +30,7 @@ async fn set_policies(node: &TestNode, policies: Value) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_open_watch_ends_with_the_contact_the_membership_or_the_policy() {
     let node = TestNode::start().await;
+    show_presence_to_anyone(&node).await;
     let mut alice = node.client("alice", "phone").await;
     let names = ["stranger", "former", "leaver", "left", "deleted", "friend"];
     let mut watchers = Vec::new();
@@ -138,7 +140,6 @@ async fn a_strict_block_hides_typing_and_read_marks_at_every_node() {
     expect_ok(&mut alice, "set_relation", json!({ "user": "bob", "blocked": true })).await;
     let read = |conversation: &Value, seq: u64| json!({ "conversation": conversation, "seq": seq });
     expect_ok(&mut alice, "read", read(&group, 1)).await;
-    set_policies(cluster.node(2), json!({ "blocks": "strict" })).await;
     expect_ok(&mut alice, "read", read(&direct, 1)).await;
     let node = cluster.node(2);
     let request = Some(json!({ "read": read(&group, 2) }));
@@ -150,8 +151,7 @@ async fn a_strict_block_hides_typing_and_read_marks_at_every_node() {
     expect_ok(&mut carol, "typing", json!({ "conversation": group })).await;
     assert_eq!(bob.next_push_of("typing").await["user"], "carol");
 
-    // By default the blocked user is told, so bob has the first mark.
-    for (client, marks, shown) in [(&mut bob, 1, 0), (&mut carol, 2, 2)] {
+    for (client, marks, shown) in [(&mut bob, 0, 0), (&mut carol, 2, 2)] {
         let page = expect_ok(client, "pull", json!({ "after": 0, "linearizable": true })).await;
         let items = page["items"].as_array().unwrap();
         assert_eq!(items.iter().filter(|item| item["kind"] == "read").count(), marks);

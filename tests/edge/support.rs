@@ -76,11 +76,23 @@ impl TestNode {
         // A test whose subject is a timeout sets it.
         (edge.connect_timeout, edge.idle_timeout, edge.write_timeout) = (NEVER, NEVER, NEVER);
         edge.request_timeout = DEADLINE / 2;
+        // Likewise for the default limits.
+        edge.raises_default_limits = true;
         configure(&mut edge);
+        Self::start_configured(data, keys, &config, edge).await
+    }
+
+    /// Starts a node with exactly these settings.
+    pub(crate) async fn start_configured(
+        data: TempDir,
+        keys: NodeKeys,
+        config: &NodeConfig,
+        edge: EdgeOptions,
+    ) -> Self {
         // A node that has just stopped may still hold its store and its ports.
         let deadline = Instant::now() + DEADLINE;
         let node = loop {
-            match Node::start_with(&config, keys.clone(), edge.clone()).await {
+            match Node::start_with(config, keys.clone(), edge.clone()).await {
                 Ok(node) => break node,
                 Err(why) => assert!(Instant::now() < deadline, "the node does not start: {why}"),
             }

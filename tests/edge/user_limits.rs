@@ -15,6 +15,11 @@ pub(crate) async fn set_policies(node: &TestNode, policies: Value) {
     node.admin_request("PUT", "/v1/policies", Some(policies)).await;
 }
 
+/// Lets strangers see each other's presence.
+pub(crate) async fn show_presence_to_anyone(node: &TestNode) {
+    set_policies(node, json!({ "presence": "anyone" })).await;
+}
+
 /// The error's code with the limit that it names, or `ok`.
 pub(crate) fn outcome(answer: &Value) -> String {
     let Some(message) = answer["error"]["message"].as_str() else { return "ok".to_owned() };
@@ -252,9 +257,8 @@ async fn devices_and_uploads_are_limited() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_user_over_the_request_rate_is_slowed_down_and_loses_no_response() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_with(|edge| edge.raises_default_limits = false).await;
     let mut eve = node.client("eve", "phone").await;
-    set_policies(&node, json!({ "user_request_rate": 6_000 })).await;
     assert_eq!(say(&mut eve, "ann", 1).await, "ok");
     // The burst is 1,000, and these count 1,200.
     let (began, ids) = (Instant::now(), 10..250);

@@ -29,6 +29,11 @@ impl Node {
         Self::start_in(TempDir::new().unwrap())
     }
 
+    /// Starts it with the default limits for users, which the launcher otherwise raises.
+    pub(crate) fn start_limited(folder: TempDir, settings: &[&str]) -> Self {
+        Self::start_with(folder, &[settings, &["--raise-default-limits=false"]].concat())
+    }
+
     /// Starts it in a folder, which may have its data.
     pub(crate) fn start_in(folder: TempDir) -> Self {
         Self::start_with(folder, &[])

@@ -237,6 +237,7 @@ async def case_replaced(rig: Rig) -> None:
 async def case_people(rig: Rig) -> None:
     """Typing, presence and profiles are live, also on the next connection."""
     conversation = await rig.begin()
+    await rig.receive("a reply shows the peer's presence")
     await rig.call("watch", users=[rig.peer])
     await rig.call("background")
     await rig.expect_view(status, "suspended")

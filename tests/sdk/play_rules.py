@@ -7,6 +7,7 @@ import hashlib
 import itertools
 import resource
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from cluster import eventually
@@ -16,6 +17,8 @@ from launcher import Relay
 from load import request_many
 from play import TIMEOUT_S, SendRecord
 from play_phone import PhoneScriptRunner
+
+from roost_im import Backend
 
 #: A JVM's own threads wake up whatever the program does.
 JVM_THREADS = ("VM ", "C1 ", "C2 ", "Monitor ")
@@ -224,8 +227,13 @@ class RuleScriptRunner(PhoneScriptRunner):
             await program.close()
         assert [message["body"] for message in received["messages"]] == messages, received
 
+    def _show_presence_to_strangers(self) -> None:
+        with Backend(self.cluster.addresses, token=self.cluster.admin_token) as admin:
+            admin.set_policies(replace(admin.policies(), presence="anyone"))
+
     async def do_present(self, name: str, online: bool) -> None:
         """Waits until another user sees this user online, or offline."""
+        await asyncio.to_thread(self._show_presence_to_strangers)
         node, user = self.cluster.addresses[0], self.user(name)
         token = self.cluster.token_of(self.user("observer"))()
 
@@ -237,6 +245,7 @@ class RuleScriptRunner(PhoneScriptRunner):
 
     async def do_watch(self, name: str, count: int, last: str) -> None:
         """A device watches this many users, and waits until it shows the `last` one online."""
+        await asyncio.to_thread(self._show_presence_to_strangers)
         users = [*(self.user(f"u{n}") for n in range(count - 1)), self.user(last)]
         await self._call(name, "watch", users=users)
 

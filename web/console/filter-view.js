@@ -15,7 +15,7 @@ import { say } from './words-filter.js'
 const PATH = '/v1/filter'
 const KINDS = /** @type {const} */ (['profile', 'conversation', 'relation', 'reaction'])
 /** @type {Settings} */
-const DEFAULTS = { url: '', timeout_ms: 1_000, otherwise: 'pass', back_ends: false, kinds: [] }
+const DEFAULTS = { url: '', timeout_ms: 1_000, otherwise: 'pass', back_ends: false, kinds: [...KINDS] }
 
 /** @param {import('./main.js').Context} context */
 export function filterView({ api }) {
@@ -78,7 +78,8 @@ export function filterView({ api }) {
       timeout_ms: Number(timeout.value),
       otherwise: otherwise.chosen()[0],
       back_ends: backends.checked,
-      kinds: kinds.chosen(),
+      // An empty list would select all kinds.
+      kinds: kinds.chosen().length ? kinds.chosen() : ['message'],
     })
     if (set.secret) showSecret(secret, say('secret'), set.secret)
     else if (!exists)

@@ -18,9 +18,7 @@ const CHOICES = {
   group_visibility: /** @type {const} */ (['anyone', 'members']),
   contact_requests: /** @type {const} */ (['anyone', 'shared', 'back_end']),
   recipients: /** @type {const} */ (['anyone', 'known']),
-  edits: /** @type {const} */ (['senders', 'writers']),
-  blocks: /** @type {const} */ (['basic', 'strict']),
-  push_tokens: /** @type {const} */ (['shared', 'exclusive']),
+  push_tokens: /** @type {const} */ (['exclusive', 'shared']),
 }
 const NAMES = /** @type {const} */ ([
   'direct',
@@ -33,8 +31,6 @@ const NAMES = /** @type {const} */ ([
   'group_visibility',
   'contact_requests',
   'recipients',
-  'edits',
-  'blocks',
   'push_tokens',
   'user_rate',
   'connection_rate',

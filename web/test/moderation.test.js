@@ -220,8 +220,9 @@ nightly('an operator sets, changes and removes the filter', async () => {
   await press('Save')
   await page.getByText('Saved.').waitFor()
   assert.equal(await page.locator('.secret').count(), 0)
+  const others = ['conversation', 'relation', 'reaction']
   const { url, timeout_ms, otherwise, kinds } = await backend.request('GET', '/v1/filter')
-  assert.deepEqual([url, timeout_ms, otherwise, kinds], [`${origin}/filter`, 5000, 'refuse', ['profile']])
+  assert.deepEqual([url, timeout_ms, otherwise, kinds], [`${origin}/filter`, 5000, 'refuse', others])
 
   await press('Remove…')
   await confirm('Remove')

@@ -150,6 +150,12 @@ impl Disks {
         self.non_replicas.lock().values().any(|space| space.is_scarce())
     }
 
+    /// The non-replica member's disk with the least space left.
+    pub(crate) fn tightest(&self) -> Option<DiskSpace> {
+        let disks = self.non_replicas.lock();
+        disks.values().copied().min_by_key(|space| space.available(Consumer::Writes))
+    }
+
     /// Records the replicas' reports.
     pub(crate) fn record_replicas(&self, disks: BTreeMap<NodeId, DiskSpace>) {
         *self.replicas.lock() = disks;

@@ -58,6 +58,11 @@ impl Cluster {
         self.store().ran_out_of_space() || self.inner.group.replica.log().ran_out_of_space()
     }
 
+    /// The voter's disk with the least space left.
+    pub fn tightest_disk(&self) -> Option<crate::DiskSpace> {
+        self.inner.disks.tightest()
+    }
+
     /// A voter whose disk is full, so that sends are refused.
     #[doc(hidden)]
     pub fn full_node(&self) -> Option<roost_raft::NodeId> {

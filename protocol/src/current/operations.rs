@@ -68,7 +68,7 @@ macro_rules! operations {
             Ping(Ping) = "ping" => Pong
                 { effect: Connection, policy: None, filter: None, budget: None, since: INITIAL }
             Read(MarkRead) = "read" => ReadMark
-                { effect: Logged, policy: Blocks, filter: None, budget: ReadMarks, since: INITIAL }
+                { effect: Logged, policy: None, filter: None, budget: ReadMarks, since: INITIAL }
             Edit(Edit) = "edit" => Changed
                 { effect: Idempotent, policy: Edits, filter: Edit, budget: Changes, since: INITIAL }
             Recall(Recall) = "recall" => Changed

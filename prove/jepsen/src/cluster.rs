@@ -270,6 +270,8 @@ impl Cluster {
             .arg("--data")
             .arg(self.data(node))
             .args(&self.settings)
+            // A few users make all the load. An older build would refuse the flag.
+            .env("ROOST_RAISE_DEFAULT_LIMITS", "true")
             .arg(format!("--verify-store={}", self.verifying.load(Ordering::Relaxed)))
             .args(["--listen", &format!("{address}:{CLIENT_PORT}")])
             .args(["--peer-listen", &peer_address])

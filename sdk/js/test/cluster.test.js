@@ -13,7 +13,10 @@ const Base = NodeWebSocket
 let cluster
 /** @type {Roost[]} */
 const clients = []
-before(async () => (cluster = await Cluster.start()))
+before(async () => {
+  cluster = await Cluster.start()
+  await cluster.call('PUT', '/v1/policies', { presence: 'anyone' })
+})
 after(async () => {
   for (const client of clients) await client.close()
   await cluster.stop()

@@ -17,6 +17,7 @@ import { Cluster, DEADLINE_MS, freePort, until } from './cluster.js'
 const PAGE_PORT = freePort()
 export const ORIGIN = `http://127.0.0.1:${PAGE_PORT}`
 export const cluster = await Cluster.start(1, ['--allowed-origins', ORIGIN])
+await cluster.call('PUT', '/v1/policies', { presence: 'anyone' })
 export const [NODE] = cluster.addresses
 const POLICY = `default-src 'none'; script-src 'self' http://${NODE}; style-src 'self'; img-src 'self' http://${NODE};
   media-src blob: http://${NODE}; connect-src 'self' http://${NODE} ws://${NODE}; require-trusted-types-for 'script'; trusted-types 'none'`

@@ -29,6 +29,7 @@ let cluster
 before(async () => {
   cluster = await Cluster.start(1, ['--allowed-origins', ALLOWED.join()])
   await cluster.upgraded()
+  await cluster.call('PUT', '/v1/policies', { presence: 'anyone' })
 })
 after(() => cluster?.stop())
 

@@ -72,6 +72,7 @@ const PAGE = `
   })`
 
 const cluster = await Cluster.start(1)
+await cluster.call('PUT', '/v1/policies', { presence: 'anyone' })
 const { outputFiles } = await build({
   stdin: { contents: PAGE, resolveDir: path('../examples'), loader: 'jsx' },
   alias: {

@@ -182,7 +182,7 @@ def test_an_administrator_sets_policies(cluster: Cluster, named: Named) -> None:
     ann, ben = named("ann"), named("ben")
     with Backend(cluster.addresses, token=cluster.token("p", "--admin")) as calls:
         assert calls.policies() == Policies()
-        wanted = Policies(direct="contacts", user_rate=600, profiles="back_end", edits="writers")
+        wanted = Policies(direct="contacts", user_rate=None, profiles="back_end")
         calls.set_policies(wanted)
         try:
             assert calls.policies() == wanted

@@ -22,7 +22,7 @@ pub struct NewFilter {
     #[serde(default)]
     #[schema(default = false)]
     pub back_ends: bool,
-    /// The kinds of content to filter besides messages and edits, which are always included.
+    /// The kinds of content to filter; by default all. Messages and edits are always included, so `["message"]` selects only those.
     #[serde(default)]
     pub kinds: BTreeSet<FilterKind>,
 }
@@ -91,6 +91,10 @@ pub enum FilterKind {
 }
 
 impl FilterKind {
+    /// The kinds that a filter gets besides messages and edits, unless it names others.
+    pub const DEFAULTS: [Self; 4] =
+        [Self::Profile, Self::Conversation, Self::Relation, Self::Reaction];
+
     /// Whether this kind is always filtered, and has a body that the filter may replace.
     pub fn has_body(self) -> bool {
         matches!(self, Self::Message | Self::Edit)

@@ -11,9 +11,12 @@ pub use crate::released::Policies;
 pub const POLICIES_PATH: &str = "/v1/policies";
 pub const PRESET_PATH: PathTemplate<1> = PathTemplate::new("/v1/policies/presets/{name}");
 
-/// What users may do. By default only `directory` restricts them, and backends never are.
+/// The default of `user_bytes_per_day`: a hundred times what the busiest people write.
+pub const DEFAULT_BYTES_PER_DAY: u64 = 64 * 1024 * 1024;
+
+/// What users may do. Backends are never restricted.
 // Also the stored setting, whose bytes give its `ETag`: keep the order of the fields.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 #[schema(as = Policies)]
 #[non_exhaustive]
@@ -25,7 +28,8 @@ pub struct PolicySet {
     pub groups: Whom,
     /// Whom a user may add to groups and channels.
     pub add: Whom,
-    /// Whose presence a user sees.
+    /// Whose presence a user sees. For `shared`, the other must have begun or joined the conversation, written in it, or
+    /// been added by a backend.
     pub presence: Whom,
     /// Who sets a user's profile.
     #[schema(schema_with = profiles)]
@@ -37,9 +41,9 @@ pub struct PolicySet {
     /// Like `user_rate`, but per connection.
     #[schema(minimum = 1)]
     pub connection_rate: Option<u32>,
-    /// Who may edit their own messages.
+    /// Always `writers`: only those who may send in a conversation edit their messages there.
     pub edits: Edits,
-    /// What blocking a user prevents.
+    /// Always `strict`: a blocked user sees neither the blocker's typing nor read marks, and causes it no notification.
     pub blocks: Blocks,
     /// Whether several users may have the same push token.
     pub push_tokens: PushTokens,
@@ -59,7 +63,8 @@ pub struct PolicySet {
     /// A user's requests per minute that begin, continue or cancel an upload, at each node.
     #[schema(minimum = 1)]
     pub user_upload_rate: Option<u64>,
-    /// The bytes that a user's writes may store per day, at each node, including the references in members' queues.
+    /// The bytes that a user's writes may store per day, at each node, including the references in members' queues. Unless
+    /// it is raised above its default, at most a tenth of the disk.
     #[schema(minimum = 1)]
     pub user_bytes_per_day: Option<u64>,
     /// The bytes of files that a user may upload per day, at each node.
@@ -79,6 +84,64 @@ pub struct PolicySet {
     pub user_devices_per_day: Option<u64>,
     /// Who may find users by name.
     pub directory: Directory,
+}
+
+impl Default for PolicySet {
+    fn default() -> Self {
+        Self {
+            direct: Whom::Anyone,
+            groups: Whom::Anyone,
+            add: Whom::Anyone,
+            presence: Whom::Shared,
+            profiles: Whom::Anyone,
+            user_rate: Some(600),
+            connection_rate: Some(600),
+            edits: Edits::Writers,
+            blocks: Blocks::Strict,
+            push_tokens: PushTokens::Exclusive,
+            profile_readers: Whom::Anyone,
+            group_visibility: GroupVisibility::Anyone,
+            contact_requests: Whom::Anyone,
+            recipients: Recipients::Anyone,
+            user_request_rate: Some(6_000),
+            user_upload_rate: Some(600),
+            user_bytes_per_day: Some(DEFAULT_BYTES_PER_DAY),
+            user_file_bytes_per_day: None,
+            user_conversations_per_day: Some(200),
+            user_recipients_per_day: Some(2_000),
+            user_contact_requests_per_day: Some(100),
+            user_devices_per_day: Some(200),
+            directory: Directory::BackEnd,
+        }
+    }
+}
+
+impl PolicySet {
+    /// Reads policies that were written for 0.1.5 or older, which named every default: each of those gives way to today's.
+    #[must_use]
+    pub fn with_current_defaults(self) -> Self {
+        let now = Self::default();
+        Self {
+            presence: if self.presence == Whom::Anyone { now.presence } else { self.presence },
+            edits: now.edits,
+            blocks: now.blocks,
+            push_tokens: now.push_tokens,
+            user_rate: self.user_rate.or(now.user_rate),
+            connection_rate: self.connection_rate.or(now.connection_rate),
+            user_request_rate: self.user_request_rate.or(now.user_request_rate),
+            user_upload_rate: self.user_upload_rate.or(now.user_upload_rate),
+            user_bytes_per_day: self.user_bytes_per_day.or(now.user_bytes_per_day),
+            user_conversations_per_day: self
+                .user_conversations_per_day
+                .or(now.user_conversations_per_day),
+            user_recipients_per_day: self.user_recipients_per_day.or(now.user_recipients_per_day),
+            user_contact_requests_per_day: self
+                .user_contact_requests_per_day
+                .or(now.user_contact_requests_per_day),
+            user_devices_per_day: self.user_devices_per_day.or(now.user_devices_per_day),
+            ..self
+        }
+    }
 }
 
 /// With `anyone`, each user can list all whose profiles that user may read. The default is `back_end`.
@@ -121,7 +184,7 @@ fn profiles() -> ObjectBuilder {
         .description(Some("Who sets a user's profile: the user as well, or the backend alone."))
 }
 
-/// `anyone` is the default; `shared` is those who are in a conversation with the user, and contacts; `back_end` is nobody.
+/// `shared` is those who are in a conversation with the user, and contacts; `back_end` is nobody.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = PolicyScope)]
@@ -137,40 +200,39 @@ pub enum Whom {
     BackEnd,
 }
 
-/// `senders` (the default): every sender who is neither muted nor blocked. `writers`: only those who may also send there.
+/// Only `writers` is in effect. A request with `senders` was written for 0.1.5, whose defaults count as not chosen.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = EditPolicy)]
 pub enum Edits {
-    /// Every sender who is neither muted nor blocked.
-    #[default]
+    /// The default of 0.1.5.
     Senders,
     /// Only those who may also send a new message there.
+    #[default]
     Writers,
 }
 
-/// With `strict`, a blocked user also sees neither the blocker's typing nor read marks, and causes the blocker no
-/// notification in groups. The default is `basic`.
+/// Only `strict` is in effect. A request with `basic` was written for 0.1.5, whose defaults count as not chosen.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = BlockPolicy)]
 pub enum Blocks {
-    /// The blocked user cannot write to the blocker, add them or see their presence.
-    #[default]
+    /// The default of 0.1.5.
     Basic,
-    /// Nor do they see the blocker's typing and read marks, or cause them a notification.
+    /// A blocked user does not see the blocker's typing and read marks, or cause it a notification.
+    #[default]
     Strict,
 }
 
-/// With `exclusive`, a push token belongs to the user who registered it last. The default is `shared`.
+/// With `exclusive`, the default, a push token belongs to the user who registered it last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = PushTokenPolicy)]
 pub enum PushTokens {
     /// Users may share one: an app can have several accounts on one phone.
-    #[default]
     Shared,
     /// A token belongs to the user who registered it last.
+    #[default]
     Exclusive,
 }
 

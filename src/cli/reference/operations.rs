@@ -24,6 +24,7 @@ fn cell(variant: &str) -> String {
         "Idempotent" => "write with `client_id`",
         "Handler" => "special",
         "Creation" => "`direct`, `groups`, `add`",
+        "Edits" => "the permission `write`",
         "PushToken" => "`push_tokens`",
         "Changes" => "`user_rate`, `connection_rate`",
         "ReadMarks" => "read receipts",

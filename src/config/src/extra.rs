@@ -18,13 +18,17 @@ use crate::{ConfigError, encryption, file, values};
 #[non_exhaustive]
 pub struct ExtraSettings {
     /// A TCP address that serves only /metrics, without a token; the client port then shows metrics only to
-    /// administrators [default: the client port shows them to anybody]
+    /// administrators [default: the client port also shows them on loopback, unless through a proxy]
     #[arg(long, env = "ROOST_METRICS_LISTEN", value_name = "IP:PORT", value_parser = listen_address)]
     #[serde(deserialize_with = "values::listen_in_file")]
     pub metrics_listen: Option<SocketAddr>,
     /// Whether to refuse a data or key directory that fscrypt does not encrypt [default: false]
     #[arg(long, env = "ROOST_REQUIRE_ENCRYPTION", value_name = "BOOL", value_parser = BoolishValueParser::new())]
     pub require_encryption: Option<bool>,
+    /// For the nodes of `roost prove` and of the project's tests: no user reaches a limit that has its default
+    #[arg(long, env = "ROOST_RAISE_DEFAULT_LIMITS", hide = true, value_parser = BoolishValueParser::new())]
+    #[serde(skip)]
+    pub raise_default_limits: Option<bool>,
 }
 
 impl ExtraSettings {
@@ -37,6 +41,7 @@ impl ExtraSettings {
         Ok(Self {
             metrics_listen: self.metrics_listen.or(file.metrics_listen),
             require_encryption: self.require_encryption.or(file.require_encryption),
+            raise_default_limits: self.raise_default_limits,
         })
     }
 

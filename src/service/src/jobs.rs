@@ -8,8 +8,8 @@ use roost_cluster::jobs::{Job, JobProblem, Run};
 
 use crate::notifications::senders;
 use crate::{
-    Service, acme, authority, backups, outbound, presence, profiles, providers, search, settings,
-    signals, streams, tls, wechat,
+    Service, acme, authority, backups, outbound, policies, presence, profiles, providers, search,
+    settings, signals, streams, tls, wechat,
 };
 
 impl Service {
@@ -36,6 +36,7 @@ pub(crate) fn start_external(
 ) {
     authority::start_job(service, in_use);
     settings::start(service);
+    service.spawn(Job::on_demand("disk_shares"), |it| policies::disk_shares::run(it).boxed());
     search::start(service);
     providers::start(service);
     acme::start(service, &https);

@@ -162,6 +162,7 @@ pub struct Service {
     /// When the cluster's CA or this node's certificate ends, in milliseconds since the Unix epoch.
     certificates_end_ms: parking_lot::Mutex<Option<u64>>,
     rate_limiters: policies::rates::RateLimiters,
+    unrecorded_bytes: policies::disk_shares::Unrecorded,
     links: admin::Links,
     sign_ins: sign_in::State,
     check: admin::Check,
@@ -265,6 +266,7 @@ impl Service {
             corruption: Arc::default(),
             certificates_end_ms: None.into(),
             rate_limiters: policies::rates::RateLimiters::default(),
+            unrecorded_bytes: policies::disk_shares::Unrecorded::default(),
             links: admin::Links::default(),
             sign_ins: sign_in::State::default(),
             check: admin::Check::default(),

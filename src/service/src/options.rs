@@ -85,6 +85,8 @@ pub struct EdgeOptions {
     pub max_file_bytes: u64,
     /// Bytes that one user's files may take.
     pub file_quota_bytes: u64,
+    /// For the nodes of tests and fault runs: users' limits that have their default are so high that nothing reaches them.
+    pub raises_default_limits: bool,
     /// Time between probes of a silent connection.
     pub keep_alive: Duration,
     /// Silence after which a connection is closed.
@@ -132,6 +134,7 @@ impl EdgeOptions {
             spare_loopback: true,
             max_file_bytes: DEFAULT_FILE_BYTES,
             file_quota_bytes: DEFAULT_FILE_QUOTA_BYTES,
+            raises_default_limits: false,
             connect_timeout: Duration::from_millis(CONNECT_TIMEOUT_MS),
             request_timeout: Duration::from_secs(10),
             barrier_timeout: Duration::from_secs(2),

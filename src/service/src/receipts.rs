@@ -9,7 +9,6 @@ use roost_storage::{store, version};
 
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{error, field};
-use crate::policies::{Blocks, are_blocks_strict};
 use crate::reads::{Reads, check_reader, page_limit, shown_ms};
 use crate::requests::query::{Query, Reader};
 use crate::requests::write::{Encoder, Write};
@@ -19,7 +18,7 @@ impl Write for MarkRead {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let (user, conversation, seq) =
             (by.user.clone(), conversation_id(&self.conversation)?, self.seq);
-        Ok(match by.policies.blocks == Blocks::Strict && by.version >= version::PERMISSIONS {
+        Ok(match by.version >= version::PERMISSIONS {
             true => Command::ReadPrivately { user, conversation, seq },
             false => Command::Read { user, conversation, seq },
         })
@@ -80,9 +79,7 @@ impl Reads {
             };
             let mut query = store::ReadersQuery::new(limit);
             (query.unread, query.after) = (request.unread, after.as_ref());
-            if are_blocks_strict(view)? {
-                query.blocked = user;
-            }
+            query.blocked = user;
             view.readers(&id, &message, query).map(Ok)
         });
         let page = found.await??;

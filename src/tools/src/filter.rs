@@ -13,14 +13,14 @@ use super::target::Target;
 
 /// Have your backend moderate messages before they are stored
 ///
-/// The filter passes each message or edit, changes it, or refuses it with a text for the sender. Requests to it are
+/// The filter passes each message, edit, profile, conversation, contact request or reaction, changes it, or refuses it with a text for the sender. Requests to it are
 /// signed like webhook requests. Any node accepts these commands.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost filter set http://127.0.0.1:5000/filter
   roost filter set https://shop.example/filter --timeout-ms 300 --otherwise refuse
-  roost filter set https://shop.example/filter --kinds profile,conversation,relation
+  roost filter set https://shop.example/filter --kinds message   only messages and edits
   roost filter status")]
 pub struct Filter {
     #[command(subcommand)]
@@ -42,7 +42,7 @@ enum Action {
         /// Also filter what backends send
         #[arg(long)]
         back_ends: bool,
-        /// What else to filter; messages and edits are always included
+        /// What to filter; messages and edits are always included [default: everything]
         #[arg(long, value_enum, value_delimiter = ',', ignore_case = true)]
         kinds: Vec<Kind>,
         #[command(flatten)]
@@ -78,6 +78,9 @@ enum Otherwise {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Kind {
+    /// Messages and edits
+    #[value(alias = "edit")]
+    Message,
     /// Users' names, pictures and data
     Profile,
     /// Conversations' names, pictures and data
@@ -97,6 +100,7 @@ impl Filter {
                     Otherwise::Refuse => filter::Otherwise::Refuse,
                 });
                 let kinds = kinds.into_iter().map(|kind| match kind {
+                    Kind::Message => FilterKind::Message,
                     Kind::Profile => FilterKind::Profile,
                     Kind::Conversation => FilterKind::Conversation,
                     Kind::Relation => FilterKind::Relation,

@@ -7,6 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use roost_storage::version;
 use serde::{Deserialize, Serialize};
 
 /// Written by `roost serve`.
@@ -74,17 +75,34 @@ impl Description {
     /// Writes one of the two files atomically. One that is current stays, since the disk may be full.
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
         let text = format!(
-            "# Written by roost for its own commands, which find the cluster here. Not read by nodes.\n{}",
+            "# Written by roost for its own commands, which find the cluster here. Not read by nodes.\nknows_rules = {}\n{}",
+            version::NEWEST,
             toml::to_string(self)?
         );
-        if fs::read(path).is_ok_and(|current| current == text.as_bytes()) {
+        let current = fs::read_to_string(path).unwrap_or_default();
+        if current == text {
             return Ok(());
         }
         let staged = path.with_extension("toml.new");
-        fs::write(&staged, text)
-            .and_then(|()| fs::rename(&staged, path))
-            .with_context(|| format!("cannot write {}", path.display()))
+        let written = fs::write(&staged, text).and_then(|()| fs::rename(&staged, path));
+        // After an upgrade, only `knows_rules` may differ.
+        if roost_config::parse_toml::<Self>(&current).is_ok_and(|current| current == *self) {
+            return Ok(());
+        }
+        written.with_context(|| format!("cannot write {}", path.display()))
     }
+}
+
+/// The newest state machine version of the build that last ran in a node's folder; 0 for 0.1.5 and older, and `None` if
+/// none has.
+pub(crate) fn last_known_rules(folder: &Path) -> Option<u32> {
+    #[derive(Deserialize)]
+    struct Build {
+        #[serde(default)]
+        knows_rules: u32,
+    }
+    let text = roost_config::read_text(&folder.join(NODE_FILE)).ok()?;
+    roost_config::parse_toml::<Build>(&text).ok().map(|build| build.knows_rules)
 }
 
 /// Refuses a folder that `roost dev` made, for `roost serve`.

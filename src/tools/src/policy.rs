@@ -19,13 +19,14 @@ use super::target::Target;
 #[command(after_help = "\
 Examples:
   roost policy                                 show the policies
-  roost policy preset public                   safe values for open sign-up
+  roost policy preset public                   more privacy, for open sign-up
+  roost policy preset unlimited                no limits, for load tests; `limited` brings them back
   roost policy direct=contacts presence=shared
   roost policy user_rate=600                   writes per minute; =none removes the limit")]
 pub struct Policy {
     /// The policies to change: `direct`, `groups`, `add`, `presence`, `profiles`, `profile_readers`,
-    /// `group_visibility`, `edits`, `blocks`, `push_tokens`, `contact_requests`, `recipients`, `directory`,
-    /// `user_rate`, `connection_rate`, and the other limits that begin with `user_`. Or `preset public`, which keeps stricter values
+    /// `group_visibility`, `push_tokens`, `contact_requests`, `recipients`, `directory`,
+    /// `user_rate`, `connection_rate`, and the other limits that begin with `user_`. Or `preset public`, `preset unlimited` or `preset limited`
     #[arg(value_name = "NAME=VALUE")]
     changes: Vec<String>,
     /// Print JSON
@@ -42,7 +43,7 @@ impl Policy {
         if let Some((first, rest)) = self.changes.split_first()
             && first.trim().eq_ignore_ascii_case("preset")
         {
-            let [name] = rest else { bail!("name one preset: `roost policy preset public`") };
+            let [name] = rest else { bail!("name one preset: `public`, `unlimited` or `limited`") };
             return apply_preset(&api, &name.trim().to_lowercase(), self.json).await;
         }
         // By name rather than as `Policies`: the node's release decides which policies there are.
@@ -81,7 +82,7 @@ async fn apply_preset(api: &Api, name: &str, as_json: bool) -> anyhow::Result<()
         say!("{name}: {} -> {}", word(old), word(new));
     }
     if before == after {
-        say!("nothing changed: the policies are at least as strict as this preset");
+        say!("nothing changed: the policies already meet this preset");
     }
     Ok(())
 }
@@ -114,6 +115,11 @@ pub(crate) fn parse(change: &str, known: &Map<String, Value>) -> anyhow::Result<
     let (name, value) = (name.trim().replace('-', "_").to_lowercase(), value.trim().to_lowercase());
     if !known.contains_key(&name) {
         bail!("unknown policy `{name}`; the policies are {}", all());
+    }
+    if matches!((name.as_str(), value.as_str()), ("edits", "senders") | ("blocks", "basic")) {
+        bail!(
+            "`{name}={value}` is no longer an option: edits are always `writers`, and blocks `strict`"
+        );
     }
     let value = match value.parse::<u64>() {
         Ok(number) => number.into(),

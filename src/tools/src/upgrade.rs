@@ -1,5 +1,7 @@
 //! `roost upgrade`: checks whether the next node of a rolling upgrade can be stopped safely.
 
+pub mod changes;
+
 use clap::{Args, Subcommand};
 use roost_storage::version;
 
@@ -28,7 +30,7 @@ enum Action {
     /// Check whether a node can be stopped now, and which one is next
     ///
     /// Exits with status 0 if all voters respond, can serve, agree and are caught up; otherwise reports what to wait
-    /// for and exits with status 7.
+    /// for and exits with status 7. While a node runs 0.1.5 or older, it also lists what this build changes for the cluster.
     Check {
         #[command(flatten)]
         target: Target,
@@ -40,6 +42,7 @@ impl Upgrade {
         let Action::Check { target } = self.action;
         let mut answers = target.survey().await?;
         table(&answers).iter().for_each(|line| say!("{line}"));
+        changes::show_for_cluster(&answers, &target).await;
         let (failure, advice, replicas) =
             (verdict(&answers, 0), advice(&answers), replicas(&answers));
         problems(&answers).iter().for_each(|trouble| note!("{trouble}"));

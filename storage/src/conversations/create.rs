@@ -17,7 +17,7 @@ use crate::governance::{self, Controls, Governance};
 use crate::imports::record::check_not_held;
 use crate::members::query::MemberLookup;
 use crate::members::rights::permit_terms;
-use crate::members::{MAX_MEMBERS_PER_COMMAND, Member, MemberChange, Members, Role};
+use crate::members::{MAX_MEMBERS_PER_COMMAND, Member, MemberChange, Members, Role, consent};
 use crate::messages::send::check_ttl;
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::{check_not_blocked, with_blocks};
@@ -42,6 +42,8 @@ pub(crate) struct NewConversation {
     name: Option<String>,
     retention: Retention,
     terms: Terms,
+    /// The user who brings the members in; `None` for a backend.
+    initiator: Option<UserId>,
 }
 
 impl NewConversation {
@@ -71,13 +73,14 @@ impl NewConversation {
             let reason = "a direct conversation has exactly one other member";
             return Err(Rejection::BadRequest(reason.to_owned()));
         }
-        Ok(Self { kind, members, name, retention, terms: Terms::default() })
+        let initiator = Some(owner.clone());
+        Ok(Self { kind, members, name, retention, terms: Terms::default(), initiator })
     }
 
     /// A request without members.
     pub(crate) fn empty(kind: ConversationKind) -> Self {
         let (members, name, retention, terms) = Default::default();
-        Self { kind, members, name, retention, terms }
+        Self { kind, members, name, retention, terms, initiator: None }
     }
 
     /// The direct conversation that a first send to a user creates implicitly.
@@ -86,7 +89,8 @@ impl NewConversation {
         let members =
             [sender, peer].into_iter().map(|user| (user.clone(), member.clone())).gather();
         let (kind, retention) = (ConversationKind::Direct, Retention::Forever);
-        Self { kind, members, name: None, retention, terms: Terms::default() }
+        let initiator = Some(sender.clone());
+        Self { kind, members, name: None, retention, terms: Terms::default(), initiator }
     }
 }
 
@@ -194,6 +198,7 @@ pub(crate) fn create_with_details(
             if governance.controls.is_managed() {
                 params.members.values_mut().for_each(|member| member.role = Role::Member);
             }
+            params.initiator.take_if(|_| by_backend);
             (create_with_next_id(tx, NewConversation { terms, ..params })?, false)
         }
     };
@@ -369,11 +374,12 @@ pub(crate) fn recreate(
     }
     let slot = tx.conversation_slot(id)?;
     tx.load_member_set(slot)?;
-    let NewConversation { members, name, retention, .. } = request;
+    let NewConversation { members, name, retention, initiator, .. } = request;
     let mut joining = Vec::with_capacity(members.len());
     for (user, member) in &members {
         joining.push((user, tx.load_membership(user, id)?, member.role));
     }
+    consent::record_new(tx, id, initiator.as_ref(), members.keys());
     tx.write(|to| {
         to.recreate_conversation(slot, name, retention);
         for (id, user, role) in joining {
@@ -389,11 +395,12 @@ pub(crate) fn insert_conversation(
     id: &ConversationId,
     request: NewConversation,
 ) -> Result<usize, Fault> {
-    let NewConversation { kind, members, name, retention, terms } = request;
+    let NewConversation { kind, members, name, retention, terms, initiator } = request;
     let mut joining = Vec::with_capacity(members.len());
     for (user, member) in &members {
         joining.push((user, tx.user_slot(user)?, member.role));
     }
+    consent::record_new(tx, id, initiator.as_ref(), members.keys());
     let record = ConversationRecord {
         kind,
         name,

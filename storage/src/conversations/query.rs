@@ -237,6 +237,16 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn shared(&self, user: &UserId, other: &UserId) -> Result<Option<ConversationId>, Fault> {
+        self.find_shared(user, other, |_| Ok(true))
+    }
+
+    /// Like [`Self::shared`], among the conversations that pass a test.
+    pub(crate) fn find_shared(
+        &self,
+        user: &UserId,
+        other: &UserId,
+        counts: impl Fn(&ConversationId) -> Result<bool, Fault>,
+    ) -> Result<Option<ConversationId>, Fault> {
         let mut sides = [(user, other, None), (other, user, None)];
         let mut page_size = INITIAL_SHARED_PAGE_SIZE;
         loop {
@@ -244,7 +254,7 @@ impl View<'_> {
                 let page = self.memberships(scanned_user, after.as_ref(), page_size)?;
                 let is_last_page = page.len() < page_size;
                 for (id, _) in page {
-                    if self.membership(peer, &id)?.is_some() {
+                    if self.membership(peer, &id)?.is_some() && counts(&id)? {
                         return Ok(Some(id));
                     }
                     *after = Some(id);

@@ -32,7 +32,7 @@ statuses! {
         EndedFile, DeliveredByTime, DeliveredInDeleted, MessageWithFiles, BackupHolds, KeptByHold,
         ErasedFiles, FileMigration, OwnUnread, FilePlacement, PlacementByStage, ObjectDeletion, Expiry,
         ExpiryMigration, UnsettledBatch, DeliveredTo, AdminAccess, Revocations, UnusedReactions, LastSend,
-        BoundUser; Ending, Departure
+        BoundUser, Consent; Ending, Departure
     ]
     ExportStatus::Omitted("the cluster's settings, with its policies, filter and queue limits") => [
         Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation, UserLimits;

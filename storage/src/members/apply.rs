@@ -9,7 +9,7 @@ use super::limits::{MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CH
 use super::model::{MemberChange, Role};
 use super::query::MemberLookup as _;
 use super::rights::{Action, decision_context, permit, permit_removal};
-use super::stays;
+use super::{consent, stays};
 use crate::command::{Actor, Effect, Rejection, Reply};
 use crate::conversations::direct::Direct as _;
 use crate::conversations::{ConversationChange, ConversationKind};
@@ -37,10 +37,13 @@ pub(crate) fn add(
 ) -> Result<Reply, Refusal> {
     check_size("members in one command", users.len(), MAX_MEMBERS_PER_COMMAND)?;
     let (head, _) = permit(tx, actor.user(), conversation, Action::Add)?;
-    let mut new = BTreeSet::new();
+    let is_by_backend = actor.user().is_none() || tx.ledger.by_backend;
+    let (mut new, mut confirmed) = (BTreeSet::new(), Vec::new());
     for user in users {
         if tx.membership(&user, conversation)?.is_none() {
             new.insert(user);
+        } else if is_by_backend {
+            confirmed.push(user);
         }
     }
     check_not_deleted(tx, &new)?;
@@ -49,7 +52,10 @@ pub(crate) fn add(
     }
     let first_role =
         if tx.controls(conversation)?.is_managed() { Role::Member } else { Role::Owner };
-    admit(tx, (conversation, &head), &new, first_role)
+    let reply = admit(tx, (conversation, &head), &new, first_role)?;
+    consent::record_new(tx, conversation, actor.user(), &new);
+    confirmed.iter().try_for_each(|user| consent::give(tx, conversation, user))?;
+    Ok(reply)
 }
 
 /// Lets a user join an open conversation.
@@ -61,6 +67,7 @@ pub(crate) fn join_open(
     let head = tx.require_conversation(conversation)?;
     check_not_deleted(tx, [&user])?;
     if tx.membership(&user, conversation)?.is_some() {
+        consent::give(tx, conversation, &user)?;
         return Ok(members_reply(tx.member_set(conversation)?.len()));
     }
     if head.terms.is_open != Some(true) {

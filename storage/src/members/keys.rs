@@ -39,6 +39,11 @@ pub(crate) fn cleared_in(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::ClearedHistory, conversation.as_str(), "")
 }
 
+/// Whether a member has consented to a conversation.
+pub(crate) fn consent(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
+    key_for(Kind::Consent, conversation.as_str(), user.as_str())
+}
+
 /// The prefix of all lists of who is banned.
 pub(crate) fn all_banned() -> Vec<u8> {
     key_for(Kind::Bans, "", "")

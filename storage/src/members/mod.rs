@@ -6,6 +6,8 @@ pub(crate) mod keys;
 pub(crate) mod set;
 pub(crate) mod apply;
 pub(crate) mod stays;
+pub(crate) mod consent;
+mod authors;
 pub(crate) mod moderation;
 pub(crate) mod rights;
 pub(crate) mod query;

@@ -88,5 +88,6 @@ pub(crate) fn forget_member(
     if tx.ledger.state.since(version::GOVERNANCE) {
         governance::set_label(tx, conversation, user, "")?;
     }
+    super::consent::forget(tx, conversation, user)?;
     metadata::put(tx, messages::keys::mentions(user, conversation), None)
 }

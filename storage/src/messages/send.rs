@@ -24,10 +24,10 @@ use crate::conversations::update::check_data;
 use crate::files::{holders, removal};
 use crate::governance::{self, GovernanceLookup as _};
 use crate::imports::record::check_not_held;
-use crate::members::Role;
 use crate::members::rights::{
     Action, Rights as _, decision_context, forbids_recall, permit_content,
 };
+use crate::members::{Role, consent};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::with_blocks;
 use crate::retention::Retention;
@@ -189,6 +189,7 @@ pub(crate) fn send(
     let cached_sender = tx.known_sender(sender, &conversation);
     // A muted sender's recipient may have been deleted, and the name reused.
     let cached_sender = cached_sender.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
+    let was_cached = cached_sender.is_some();
     let (slot, member, retention) = match cached_sender {
         Some((head, role, slot)) => {
             tx.permit_member(
@@ -214,6 +215,9 @@ pub(crate) fn send(
     let sending = (sender, &conversation, &controls);
     if member.is_some() && permit_content(tx, sending, &content.extras, content.ttl_ms.is_some())? {
         metadata::put_value(tx, governance::keys::last_send(&conversation, sender), Some(&at_ms))?;
+    }
+    if member.is_some() && !was_cached {
+        consent::give(tx, &conversation, sender)?;
     }
     let new_ttl_ms = tx.hot.active.conversations[slot].record.new_ttl_ms;
     content.ttl_ms = content.ttl_ms.into_iter().chain(new_ttl_ms).min();
@@ -342,6 +346,11 @@ fn load_for_member(
             (tx.conversation_slot(conversation)?, head.retention, Some(membership))
         }
     };
+    if consent::is_missing(tx, conversation, sender)? {
+        // Not cached, since the send may yet be refused.
+        tx.load_members(slot)?;
+        return Ok((tx.load_reader(slot, sender, conversation, found)?, retention));
+    }
     Ok((tx.load_sender(slot, sender, conversation, found)?, retention))
 }
 

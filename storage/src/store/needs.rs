@@ -14,10 +14,10 @@ use crate::conversations::direct::Direct as _;
 use crate::governance::{Controls, GovernanceLookup as _};
 use crate::imports::record::ImportLookup as _;
 use crate::limits::DEDUP_EXPIRE_PER_COMMAND;
-use crate::members::Role;
 use crate::members::query::MemberLookup;
 use crate::members::rights::Rights as _;
 use crate::members::set::MemberSet;
+use crate::members::{Role, consent};
 use crate::messages::{Extras, PostRequest, Target, endings, send};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
@@ -152,6 +152,7 @@ fn message(
 /// What a sender's first message in a generation loads, also if it creates a direct conversation.
 fn first_send(tx: &Tx<'_>, sender: &UserId, id: &ConversationId, peer: Option<&UserId>) {
     let _ = (tx.head(id), tx.stored_user(sender), tx.deletion(sender), recipients(tx, id));
+    let _ = consent::stored(tx, id, sender);
     if id.is_direct()
         && let Ok(MemberSet::Inline(members)) = tx.member_set(id)
     {

@@ -23,6 +23,8 @@ mod expiry;
 #[cfg(test)]
 mod devices;
 #[cfg(test)]
+mod consent;
+#[cfg(test)]
 mod sign_outs;
 #[cfg(test)]
 mod feed;

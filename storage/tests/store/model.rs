@@ -11,6 +11,7 @@ mod bucket;
 mod causes;
 mod clocks;
 mod conditions;
+mod consent;
 mod creating;
 mod deleting;
 mod describe;

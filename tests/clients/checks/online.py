@@ -25,6 +25,12 @@ async def typing_is_shown_to_members_at_every_node(c):
 
 @check
 async def presence_tells_who_is_online_and_then_who_comes_and_goes(c):
+    group = {"kind": "group", "owner": c.user("alice"), "client_id": c.client_id()}
+    group["members"] = [c.user("bob"), c.user("carol")]
+    status, made = await c.cluster.call(
+        c.node, "POST", "/v1/conversations", group, c.cluster.admin_token
+    )
+    assert status == 200, made
     alice = await c.connect("alice")
     bob = await c.connect("bob", node=c.node + 1, device="phone")
     names = [c.user("bob"), c.user("carol")]

@@ -12,6 +12,9 @@ use crate::ports::loopback;
 use crate::process::Process;
 use crate::wait::{DEADLINE, poll};
 
+/// The variable with which a node's users reach no default limit. A test of those sets it to `false`, or overrides it with its flag.
+pub(crate) const RAISED_LIMITS: (&str, &str) = ("ROOST_RAISE_DEFAULT_LIMITS", "true");
+
 /// A command without input, and without this process's `ROOST_` variables.
 pub fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
@@ -38,14 +41,17 @@ impl Launcher {
     /// One node. `command` runs `roost`, or a wrapper that passes its arguments on.
     pub fn serve(mut command: Command, client: SocketAddr, peer: SocketAddr) -> Self {
         command.args(["serve", "--listen", &client.to_string()]);
-        command.args(["--peer-listen", &peer.to_string()]).stdin(Stdio::null());
+        command
+            .args(["--peer-listen", &peer.to_string()])
+            .stdin(Stdio::null())
+            .envs([RAISED_LIMITS]);
         Self { command, addresses: vec![client], last_line: "curl http" }
     }
 
     /// A cluster under one supervisor. Each node takes ten ports, from `port` on.
     pub fn dev(mut command: Command, nodes: u16, port: u16) -> Self {
         command.args(["dev", "--nodes", &nodes.to_string()]);
-        command.args(["--port", &port.to_string()]).stdin(Stdio::null());
+        command.args(["--port", &port.to_string()]).stdin(Stdio::null()).envs([RAISED_LIMITS]);
         let addresses = (0..nodes).map(|node| loopback(port + 10 * node)).collect();
         Self { command, addresses, last_line: "is ready" }
     }

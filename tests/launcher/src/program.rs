@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use tokio::signal::unix::{self, SignalKind};
 
-use crate::launcher::get_within;
+use crate::launcher::{RAISED_LIMITS, get_within};
 use crate::peers::{LAG, lagging_relay};
 use crate::relay::RUNTIME;
 use crate::{Link, Process, Relay, Signal, free_ports, log_tail, long_timeouts};
@@ -28,7 +28,7 @@ enum Request {
     Ports { count: u16 },
     /// Creates a new cluster's keys with `roost`, unless they exist. Returns each member's `flags` and `env`.
     Form { roost: Vec<String>, keys: PathBuf, peers: Vec<SocketAddr> },
-    /// Starts a process with exactly this environment, besides the timeouts. Returns its ID.
+    /// Starts a process with exactly this environment, besides the timeouts and raised limits. Returns its ID.
     Start {
         command: Vec<String>,
         folder: PathBuf,
@@ -82,7 +82,7 @@ impl Started {
             Request::Form { roost, keys, peers } => form(&roost, &keys, peers)?,
             Request::Start { command, folder, env, log, long_timeouts: is_long } => {
                 let mut command = command_of(&command)?;
-                command.current_dir(folder).env_clear();
+                command.current_dir(folder).env_clear().envs([RAISED_LIMITS]);
                 if is_long || !LAG.is_zero() {
                     long_timeouts(&mut command);
                 }

@@ -25,7 +25,7 @@ fn bench(node: &Node, arguments: &[&str]) -> Value {
 
 #[test]
 fn a_short_run_over_any_transport_reports_rates_latencies_and_costs() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     for transport in [&[][..], &["--websocket"], &["--http"]] {
         let run = bench(&node, transport);
         assert_eq!((&run["errors"], &run["first_error"]), (&0.into(), &Value::Null), "{run}");
@@ -47,7 +47,7 @@ fn a_short_run_over_any_transport_reports_rates_latencies_and_costs() {
 
 #[test]
 fn open_loop_sends_keep_their_rate() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     let run = bench(&node, &["--rate=200"]);
     assert_eq!((&run["errors"], &run["rate"]), (&0.into(), &200.0.into()), "{run}");
     // Twenty are due in the warm-up and a hundred in the measured time, whatever the machine.
@@ -57,7 +57,7 @@ fn open_loop_sends_keep_their_rate() {
 
 #[test]
 fn a_few_senders_take_turns_on_more_connections() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     let lines = node.lines(&[
         "bench",
         "--json",
@@ -73,7 +73,7 @@ fn a_few_senders_take_turns_on_more_connections() {
 
 #[test]
 fn sends_can_be_bursty_and_skewed() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     let run = bench(&node, &["--rate=200", "--burst=40", "--skew=1.2"]);
     assert_eq!((&run["errors"], &run["burst"]), (&0.into(), &40.into()), "{run}");
     assert_eq!((&run["skew"], &run["all_sends"]), (&1.2.into(), &120.into()));
@@ -81,7 +81,7 @@ fn sends_can_be_bursty_and_skewed() {
 
 #[test]
 fn every_phase_reports_its_results() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     let run = bench(&node, &["--phase=push,pull,connect", "--readers=3"]);
     assert_eq!(run["sends_per_s"], Value::Null);
     let (push, pull, connect) = (&run["push"], &run["pull"], &run["connect"]);
@@ -103,7 +103,7 @@ fn every_phase_reports_its_results() {
 
 #[test]
 fn the_deliver_phase_accounts_for_every_delivery() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     // Each run finds the items of the earlier ones, and of the send phase, in its users' queues.
     for (arguments, delay_ms) in [
         (&["--phase=send,deliver"][..], 1_000),
@@ -133,7 +133,7 @@ fn the_deliver_phase_accounts_for_every_delivery() {
 
 #[test]
 fn the_deliver_phase_fills_whole_groups_and_prints_its_figures() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     let text = node
         .lines(&[
             "bench",
@@ -158,7 +158,7 @@ fn the_deliver_phase_fills_whole_groups_and_prints_its_figures() {
 
 #[test]
 fn a_repeated_run_finds_the_conversations_of_the_one_before() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     let conversations = || -> u64 {
         let status: Value =
             serde_json::from_str(&node.lines(&["status", "--json"]).join("\n")).unwrap();
@@ -173,7 +173,7 @@ fn a_repeated_run_finds_the_conversations_of_the_one_before() {
 
 #[test]
 fn the_table_says_what_the_run_was() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     let table =
         node.lines(&["bench", "--users=20", "--concurrency=2", "--seconds=0.3", "--warmup=0"]);
     assert!(table[0].starts_with("20 users, group mix, 200 bytes, 2 in flight"), "{table:?}");
@@ -183,7 +183,7 @@ fn the_table_says_what_the_run_was() {
 
 #[test]
 fn invalid_options_are_rejected_before_anything_is_sent() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     for wrong in [
         "--group=1",
         "--users=0",
@@ -219,7 +219,7 @@ fn invalid_options_are_rejected_before_anything_is_sent() {
 
 #[test]
 fn the_search_phase_finds_messages_and_measures_indexing_delay() {
-    let node = Node::start();
+    let node = Node::start_limited(tempfile::TempDir::new().unwrap(), &[]);
     node.lines(&["search", "enable"]);
     let run = bench(&node, &["--phase=search", "--messages=200", "--readers=2", "--rate=50"]);
     let search = &run["search"];

@@ -15,6 +15,8 @@ fn policies_are_shown_and_changed_one_by_one() {
     }
     assert!(node.failure(&["policy", "directs=anyone"]).contains("direct"));
     assert!(node.failure(&["policy", "direct=everyone"]).contains("anyone"));
+    assert!(node.lines(&["policy", "blocks=strict"]).contains(&"edits=writers".to_owned()));
+    assert!(node.failure(&["policy", "blocks=basic"]).contains("no longer"));
 }
 
 #[test]
@@ -43,7 +45,7 @@ fn the_preset_shows_its_changes_and_a_user_gets_limits_of_its_own() {
     let node = Node::start();
     node.lines(&["policy", "user_rate=60"]);
     let changes = node.lines(&["policy", "preset", "public"]).join("\n");
-    assert!(changes.contains("user_bytes_per_day") && !changes.contains("user_rate"), "{changes}");
+    assert!(changes.contains("profile_readers") && !changes.contains("user_rate"), "{changes}");
     assert!(node.lines(&["policy"]).contains(&"user_rate=60".to_owned()));
     assert!(!node.lines(&["policy", "preset", "public"]).join("\n").contains("user_"));
     assert!(node.failure(&["policy", "preset", "open"]).contains("public"));

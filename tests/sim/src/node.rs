@@ -312,6 +312,7 @@ impl Node {
             request_timeout: Duration::from_secs(4),
             write_timeout: Duration::from_millis(plan.write_timeout_ms),
             max_commands: plan.max_commands,
+            raises_default_limits: true,
             ..EdgeOptions::on(listen)
         };
         let edge = LocalEdge::new(cluster.clone(), hub, auth, options);

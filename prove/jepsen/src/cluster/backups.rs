@@ -150,6 +150,7 @@ impl Cluster {
     fn serve(&self, data: &std::path::Path) -> anyhow::Result<Child> {
         let child = Command::new(&self.binary)
             .args(["serve", "--listen", &format!("{RESTORED_ADDRESS}:{CLIENT_PORT}")])
+            .env("ROOST_RAISE_DEFAULT_LIMITS", "true")
             .args(["--peer-listen", &format!("{RESTORED_ADDRESS}:{PEER_PORT}")])
             .arg("--data")
             .arg(data)

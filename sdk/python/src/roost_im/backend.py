@@ -646,8 +646,8 @@ class Backend(Files):
         return Policies.parse(self._http.request("GET", path("policies")))
 
     def set_policies(self, policies: Policies) -> None:
-        """Replaces the policies on all nodes at once."""
-        self._http.request("PUT", path("policies"), given(**asdict(policies)))
+        """Replaces the policies on all nodes at once. A limit that is `None` is removed."""
+        self._http.request("PUT", path("policies"), asdict(policies))
 
     def devices(self, user: str) -> list[Device]:
         """A user's devices and their cursors."""

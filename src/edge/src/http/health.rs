@@ -1,12 +1,14 @@
 //! Routes for liveness, readiness, metrics and the OpenAPI description.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::header::{ACCEPT, CONTENT_TYPE, HOST, ORIGIN};
+use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method};
 use axum::response::{IntoResponse as _, Response};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 use roost_api::health::{
     LIVENESS_PATH, Liveness, METRICS_PATH, OPENAPI_PATH, READINESS_PATH, Readiness,
 };
@@ -14,6 +16,7 @@ use roost_config::auth::Rights;
 use roost_service::metrics::as_prometheus_text;
 use utoipa::openapi::ObjectBuilder;
 
+use super::audit::ClientAddress;
 use super::route::{Route, get, group};
 use super::{ApiError, Public, guard, no_such_route};
 use crate::Context;
@@ -31,7 +34,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary(
                 "Metrics: OpenMetrics if the caller accepts that, else the Prometheus text format",
             )
-            .details("With the setting `metrics_listen`, the client port needs an administrator's token for this.")
+            .details("It needs an administrator's token, except on loopback without a proxy. With the setting `metrics_listen`, it always does.")
             .ok(200, "The exposition")
             .errors(&[401, 403])
             .with(|shape| shape.text(OPENMETRICS))
@@ -63,12 +66,37 @@ pub(crate) fn metrics_router(context: &Arc<Context>) -> Router {
 
 async fn client_metrics(
     context: State<Arc<Context>>,
+    Extension(ClientAddress(client)): Extension<ClientAddress>,
     headers: HeaderMap,
 ) -> Result<Public, ApiError> {
-    if context.has_metrics_port {
+    if context.has_metrics_port || !is_direct_and_local(client, &headers) {
         guard::check(&context, Rights::Admin, &Method::GET, &headers).await?;
     }
     Ok(Public::whole(metrics(context, headers).await).await)
+}
+
+/// Whether a request comes from this machine, and neither through a proxy nor from a web page.
+fn is_direct_and_local(client: IpAddr, headers: &HeaderMap) -> bool {
+    const RELAYED: [&str; 6] = [
+        "forwarded",
+        "via",
+        "x-forwarded-for",
+        "x-forwarded-host",
+        "x-real-ip",
+        "cf-connecting-ip",
+    ];
+    let is_local_name = |host: Authority| {
+        let name = host.host().trim_matches(['[', ']']);
+        let address = name.parse::<IpAddr>();
+        name.eq_ignore_ascii_case("localhost")
+            || address.is_ok_and(|it| it.to_canonical().is_loopback() || it.is_unspecified())
+    };
+    client.is_loopback()
+        && !headers.contains_key(ORIGIN)
+        && !RELAYED.iter().any(|name| headers.contains_key(*name))
+        && headers
+            .get(HOST)
+            .is_none_or(|it| Authority::try_from(it.as_bytes()).is_ok_and(is_local_name))
 }
 
 async fn metrics(State(context): State<Arc<Context>>, headers: HeaderMap) -> Response {
@@ -84,4 +112,25 @@ async fn metrics(State(context): State<Arc<Context>>, headers: HeaderMap) -> Res
 
 async fn openapi() -> Public {
     Public::whole(([(CONTENT_TYPE, "application/json")], super::openapi())).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_direct_request_on_loopback_needs_no_token() {
+        let is_free = |client: &str, name: &'static str, value: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert(name, value.parse().unwrap());
+            is_direct_and_local(client.parse().unwrap(), &headers)
+        };
+        assert!(
+            is_free("127.0.0.1", "host", "localhost:7070") && is_free("::1", "host", "[::1]:7070")
+        );
+        assert!(!is_free("192.0.2.7", "host", "127.0.0.1:7070"));
+        assert!(!is_free("127.0.0.1", "host", "chat.example.org"));
+        assert!(!is_free("127.0.0.1", "x-forwarded-for", "192.0.2.7"));
+        assert!(!is_free("127.0.0.1", "origin", "https://app.example"));
+    }
 }

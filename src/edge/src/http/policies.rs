@@ -20,7 +20,8 @@ pub(super) fn routes() -> Vec<Route> {
         get(PRESET_PATH, "showPreset", bind!(preset(&by, &path), WithETag))
             .summary("Read the policies as a preset would leave them")
             .details(
-                "The preset `public` is for open sign-up. Stricter values stay. Nothing is changed: to apply it, `PUT` the \
+                "`public` is for open sign-up, and keeps stricter values. `unlimited` removes all limits, for load tests, and \
+                 `limited` gives those that are not set their defaults. Nothing is changed: to apply it, `PUT` the \
                  result to `/v1/policies`, with its `ETag` as `If-Match`.",
             )
             .ok(200, "The policies")

@@ -409,12 +409,13 @@ impl<L: Link> Driver<L> {
             }
             Action::Read { id, request, seen } => {
                 let operation = request.kind();
-                let DeviceSession { user, device, .. } = &**self.device();
+                let device = self.device();
+                let user = &device.user;
                 if let Some(result) = self.context.reads.answer_now(user, &request, seen) {
                     return ControlFlow::Continue(Some(Event::Answered { id, operation, result }));
                 }
                 let (user, device, notifier) =
-                    (user.clone(), Some(device.clone()), Arc::clone(&self.notifier));
+                    (user.clone(), Some(Arc::clone(device)), Arc::clone(&self.notifier));
                 let (context, deadline) = (Arc::clone(&self.context), self.deadline());
                 self.start(async move {
                     let requester = Requester::User(user.clone());

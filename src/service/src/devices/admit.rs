@@ -89,7 +89,7 @@ pub async fn admit(
         None => {}
     }
     // Not before: a revoked token must not use up its user's allowance.
-    Box::pin(service.meter(&lease.user, &requests)).await?;
+    Box::pin(service.meter(&lease, &requests)).await?;
     let user = lease.user.clone();
     let expires_at_ms = lease.expires_at_ms;
     let kind = device_kind(connect.device.kind);
@@ -97,7 +97,7 @@ pub async fn admit(
         user: user.clone(),
         device: device.clone(),
         kind,
-        pace: Mutex::default(),
+        meter: Mutex::default(),
         lease,
         submitted: Default::default(),
     };

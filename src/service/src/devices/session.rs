@@ -14,7 +14,8 @@ use tokio::sync::RwLock;
 use tokio::time::Instant;
 
 use crate::errors::unexpected_reply;
-use crate::policies::rates::{Allowance, Allowances};
+use crate::policies::metering::ConnectionMeter;
+use crate::policies::rates::Allowance;
 use crate::requests::submit::Failure;
 use crate::{Lease, Service};
 
@@ -24,8 +25,7 @@ pub struct DeviceSession {
     pub user: UserId,
     pub device: DeviceId,
     pub(crate) kind: DeviceKind,
-    /// The connection's rate limit.
-    pub(crate) pace: Mutex<Allowances>,
+    pub(crate) meter: Mutex<ConnectionMeter>,
     /// Read-locked by each checked command in flight, so that taking the write lock waits for all of them.
     pub(crate) submitted: RwLock<()>,
     pub(crate) lease: Lease,
@@ -69,7 +69,7 @@ impl DeviceSession {
         }
         let mut taken = None;
         if existing.is_none_or(|record| record.kind != self.kind) {
-            taken = Box::pin(service.meter(&self.user, &[Allowance::Devices.times(1)])).await?;
+            taken = Box::pin(service.meter(&self.lease, &[Allowance::Devices.times(1)])).await?;
             service.hub.usage.wrote(&self.user, (0, 0), Instant::now());
         }
         let (user, device, kind) = (self.user.clone(), self.device.clone(), self.kind);

@@ -140,7 +140,7 @@ impl Service {
         let ((used, quota), mut usage) = (found.await?, FileUsage::default());
         (usage.files, usage.used_bytes) = (used.files, used.charged());
         (usage.quota_bytes, usage.custom_quota) =
-            (quota.unwrap_or(self.options.file_quota_bytes), quota.is_some());
+            (quota.unwrap_or_else(|| self.default_file_quota()), quota.is_some());
         Ok(usage)
     }
 }

@@ -302,15 +302,21 @@ impl Service {
         let deadline = self.deadline();
         let mut taken = None;
         if let Some(by) = by.filter(|by| by.rights < Rights::Backend) {
-            active::fresh(self, deadline).await?;
+            let settings = active::fresh(self, deadline).await?;
             by.check_not_revoked(self)?;
             let is_new = !self.reads.read_inline(|view| view.has_upload(owner, &upload))?;
+            if let Some(limits) = self.limits_of(by, &settings).filter(|_| is_new) {
+                self.check_disk_share(owner, &limits)?;
+            }
             let bytes = if is_new { upload.file.size } else { 0 };
             let [write, request] = [Allowance::Changes, Allowance::Uploads].map(|it| it.times(1));
-            taken = self.meter(owner, &[write, request, Allowance::FileBytes.times(bytes)]).await?;
+            taken = self.meter(by, &[write, request, Allowance::FileBytes.times(bytes)]).await?;
             self.hub.usage.wrote(owner, (bytes, 0), Instant::now());
         }
-        let begun = self.commit_upload(owner, upload, metadata, deadline).await;
+        let is_backend = by.is_some_and(|by| by.rights >= Rights::Backend);
+        let quota =
+            if is_backend { self.options.file_quota_bytes } else { self.default_file_quota() };
+        let begun = self.commit_upload((owner, quota), upload, metadata, deadline).await;
         if let (Some(taken), Err(why)) = (taken, &begun)
             && why.code != ErrorCode::NotAvailable
         {
@@ -322,7 +328,7 @@ impl Service {
     /// Counts a user's request about an upload that has begun.
     async fn meter_upload(&self, by: &Authenticated) -> Result<(), ErrorBody> {
         if by.rights < Rights::Backend {
-            self.meter(&by.user, &[Allowance::Uploads.times(1)]).await?;
+            self.meter(by, &[Allowance::Uploads.times(1)]).await?;
             self.hub.usage.wrote(&by.user, (0, 0), Instant::now());
         }
         Ok(())
@@ -330,7 +336,7 @@ impl Service {
 
     async fn commit_upload(
         &self,
-        owner: &UserId,
+        (owner, quota): (&UserId, u64),
         upload: Upload,
         metadata: &str,
         deadline: Instant,
@@ -345,8 +351,7 @@ impl Service {
         }
         let has_attempts = self.cluster.store().active_version() >= version::FILE_LIFECYCLE;
         let attempt = (has_attempts && !upload.is_resumable).then(|| self.cluster.new_attempt());
-        let (owner, upload, quota) =
-            (owner.clone(), Box::new(upload), self.options.file_quota_bytes);
+        let (owner, upload) = (owner.clone(), Box::new(upload));
         let metadata =
             if metadata.len() <= MAX_UPLOAD_METADATA_BYTES { metadata } else { "" }.into();
         let command = match has_attempts {

@@ -59,8 +59,9 @@ impl Service {
             let secrets =
                 filter.take().map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
             let (url, kinds) = (url.clone(), kinds.clone());
-            *filter =
-                Some(Settings { url, secrets, timeout_ms, otherwise, back_ends: backends, kinds });
+            let settings =
+                Settings { url, secrets, timeout_ms, otherwise, back_ends: backends, kinds };
+            *filter = Some(settings.with_default_kinds());
             Ok::<_, ErrorBody>(new)
         })
         .await?;

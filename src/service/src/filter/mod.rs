@@ -68,6 +68,14 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Gives a filter that names no kinds all of them.
+    pub(crate) fn with_default_kinds(mut self) -> Self {
+        if self.kinds.is_empty() {
+            self.kinds.extend(Kind::DEFAULTS);
+        }
+        self
+    }
+
     /// The settings' metadata key.
     pub(crate) fn metadata_key() -> MetadataKey {
         MetadataKey::Setting(SettingId::new("filter").expect("a short name"))
@@ -198,7 +206,13 @@ impl Filter {
             response.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
         self.monitor.request("", problem);
         let response = response.map_err(|problem| problem.why);
-        self.status.lock().record_result(sender, response.as_ref().err());
+        let mut status = self.status.lock();
+        match response.as_ref().err() {
+            // A filter that understands only messages must keep getting those, so other kinds do not open the breaker.
+            Some(why) if !kind.has_body() => status.error = Some(why.clone()),
+            failure => status.record_result(sender, failure),
+        }
+        drop(status);
         response
     }
 }

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::conversations::conversation_kind_out;
-use crate::policies::{Blocks, Policies, PushTokens};
+use crate::policies::{Policies, PushTokens};
 use crate::profiles::stored::decode_profile;
 use crate::webhooks::batch::Source;
 
@@ -89,7 +89,6 @@ impl PushToken {
 pub(crate) struct Style {
     preview: bool,
     context: bool,
-    blocks: Blocks,
     tokens: PushTokens,
     /// Whether [badges](super::badges) are recorded. Before all nodes can, each read withdraws notifications.
     has_badges: bool,
@@ -109,12 +108,10 @@ impl Style {
         policies: &Policies,
         has_badges: bool,
     ) -> Self {
-        let (blocks, tokens) = (policies.blocks, policies.push_tokens);
         Self {
             preview,
             context: context || preview,
-            blocks,
-            tokens,
+            tokens: policies.push_tokens,
             has_badges,
             skips_large: false,
         }
@@ -359,8 +356,7 @@ impl EventContext<'_> {
                 Ok(view.read_up_to(&user, conversation)?.is_some_and(|read| read < seq)
                     && view.first_for(conversation, &record, &user)? <= seq
                     && view.access(&user)?.suspended_at_ms.is_none()
-                    && !(style.blocks == Blocks::Strict
-                        && view.relation(&user, &message.sender)?.blocks))
+                    && !view.relation(&user, &message.sender)?.blocks)
             };
             if self.notify_devices(&user, (conversation, seq, was_streaming), &fields, is_wanted)? {
                 self.notices.badge_checks.extend(message.expires_at_ms.map(|ms| (user, ms)));

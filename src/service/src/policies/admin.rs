@@ -1,33 +1,34 @@
 //! Reading and changing the [policies](crate::policies), and users' own limits.
 
 use roost_api::Freshness;
-use roost_api::policies::{Directory, GroupVisibility, Recipients, Whom};
+use roost_api::policies::{Blocks, Directory, Edits, GroupVisibility, Recipients, Whom};
 use roost_api::usage::UserLimits;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 use roost_storage::version;
 
 use super::metering::{limits_in, values};
-use super::{Policies, metadata_key, presets};
+use super::{Policies, metadata_key, presets, stored, stored_in};
 use crate::admin::{ChangeError, Precondition, Tagged};
 use crate::convert::user_id;
 use crate::errors::{bad_request, error};
-use crate::settings::change::change;
+use crate::settings::change::change_metadata;
 use crate::{Admin, Backend, Service, settings};
 
 impl Service {
     /// The policies.
     pub async fn policies(&self, _: &Admin) -> Result<Tagged<Policies>, ErrorBody> {
         self.read_barrier().await?;
-        Ok(Tagged::new(settings::read(self, metadata_key()).await?.unwrap_or_default()))
+        Ok(Tagged::new(self.reads.view(stored_in).await?))
     }
 
     /// The policies as a preset would leave them, with the tag of the current ones.
     pub async fn preset(&self, by: &Admin, name: &str) -> Result<Tagged<Policies>, ErrorBody> {
-        if name != "public" {
-            return Err(error(ErrorCode::NotFound, "no such preset; the only one is `public`"));
-        }
-        Ok(self.policies(by).await?.map(|current| presets::public(&current)))
+        let Tagged { value, tag } = self.policies(by).await?;
+        let unknown = "no such preset; they are `public`, `unlimited` and `limited`";
+        let value =
+            presets::apply(name, value).ok_or_else(|| error(ErrorCode::NotFound, unknown))?;
+        Ok(Tagged { value, tag })
     }
 
     /// A user's own limits.
@@ -63,8 +64,12 @@ impl Service {
         &self,
         by: &Admin,
         expected: &Precondition,
-        request: Policies,
+        mut request: Policies,
     ) -> Result<Tagged<Policies>, ChangeError> {
+        // A program for 0.1.5 may name one safe value, and that release's defaults for all other policies.
+        if request.edits != Edits::Writers || request.blocks != Blocks::Strict {
+            request = request.with_current_defaults();
+        }
         validate(&request)?;
         // An older node would ignore these.
         if request.profile_readers != Whom::Anyone
@@ -72,13 +77,15 @@ impl Service {
             || request.contact_requests != Whom::Anyone
             || request.recipients != Recipients::Anyone
             || request.directory != Directory::BackEnd
-            || values(&mut limits_in(&request))[2..].iter().any(|limit| limit.is_some())
+            || values(&mut limits_in(&request))[2..]
+                != values(&mut limits_in(&Policies::default()))[2..]
         {
             self.read_barrier().await?;
             self.require_version(version::CONCEALMENT)?;
         }
-        change(self, metadata_key(), |policies: &mut Option<Policies>| {
-            expected.check(&policies.replace(request.clone()).unwrap_or_default())
+        change_metadata(self, metadata_key(), |old| {
+            expected.check(&stored::decode(old))?;
+            Ok::<_, ChangeError>((Some(stored::encode(&request)?), ()))
         })
         .await?;
         tracing::info!(by = by.user.as_str(), policies = ?request, "changed the policies");

@@ -32,6 +32,20 @@ pub const BYTES_PER_REQUEST: usize = 16 * 1024;
 /// A new connection counts as this many requests, which is at most the smallest burst.
 pub(crate) const REQUESTS_PER_CONNECTION: u64 = 5;
 
+/// The value of a [raised](crate::EdgeOptions::raises_default_limits) limit.
+const UNREACHABLE: u64 = 1 << 50;
+
+/// The limits that a node enforces under these policies; `None` if there are none.
+pub(crate) fn enforced(policies: &Policies, raises_defaults: bool) -> Option<UserLimits> {
+    let (mut limits, mut defaults) = (limits_in(policies), limits_in(&Policies::default()));
+    for (limit, default) in values(&mut limits).into_iter().zip(values(&mut defaults)) {
+        if raises_defaults && limit == default {
+            *limit = limit.and(Some(UNREACHABLE));
+        }
+    }
+    Some(limits).filter(|limits| *limits != UserLimits::default())
+}
+
 /// The limits that these policies set.
 pub(crate) fn limits_in(policies: &Policies) -> UserLimits {
     let mut limits = UserLimits::default();
@@ -64,6 +78,26 @@ pub(super) fn values(limits: &mut UserLimits) -> [&mut Option<u64>; 10] {
     ]
 }
 
+/// A user's own limits replace those that the policies set.
+fn with_own(mut limits: UserLimits, own: Option<UserLimits>) -> UserLimits {
+    if let Some(mut own) = own {
+        for (limit, own) in values(&mut limits).into_iter().zip(values(&mut own)) {
+            *limit = limit.and(own.or(*limit));
+        }
+    }
+    limits
+}
+
+/// What a connection is counted by, and what it remembers so that its requests read nothing from the store.
+#[derive(Debug, Default)]
+pub(crate) struct ConnectionMeter {
+    allowances: Allowances,
+    /// Its user's own limits, as of this count of the user's revocations, which a change of them raises.
+    own_limits: Option<(u64, Option<Box<UserLimits>>)>,
+    /// The recipient of its last message to a user with whom it already had a conversation.
+    known_peer: Option<UserId>,
+}
+
 /// What a write has taken from its user's allowances.
 #[derive(Debug)]
 pub(crate) struct Taken {
@@ -76,64 +110,100 @@ pub(crate) struct Taken {
 pub(crate) type Metered = Result<Option<Box<Taken>>, ErrorBody>;
 
 impl Service {
-    /// A user's limits under these policies; `None` if there are none.
-    pub(crate) fn limits_of(&self, user: &UserId, settings: &active::Active) -> Option<UserLimits> {
-        let mut limits = settings.limits?;
+    /// The limits of a token's user under these policies; `None` if there are none, or the token is a backend's.
+    pub(crate) fn limits_of(&self, by: &Lease, settings: &active::Active) -> Option<UserLimits> {
+        let limits = settings.limits.filter(|_| by.rights == Rights::User)?;
         // While the store is being replaced, the policies hold for everybody.
-        let own = self.reads.read_inline(|view| view.user_limits(user)).ok().flatten();
-        if let Some(mut own) = decode::<UserLimits>(own.as_ref()) {
-            for (limit, own) in values(&mut limits).into_iter().zip(values(&mut own)) {
-                *limit = limit.and(own.or(*limit));
-            }
+        Some(with_own(limits, self.own_limits(&by.user).unwrap_or_default()))
+    }
+
+    /// [`Self::limits_of`] for a connection, as of the last check of its lease.
+    pub(crate) fn limits_of_device(
+        &self,
+        device: &DeviceSession,
+        settings: &active::Active,
+    ) -> Option<UserLimits> {
+        let limits = settings.limits.filter(|_| device.lease.rights == Rights::User)?;
+        let (changes, cached) = (device.lease.revocations(), &mut device.meter.lock().own_limits);
+        if cached.as_ref().is_none_or(|(at, _)| *at != changes) {
+            *cached = self.own_limits(&device.user).ok().map(|own| (changes, own.map(Box::new)));
         }
-        Some(limits)
+        Some(with_own(limits, cached.as_ref().and_then(|(_, own)| own.as_deref().copied())))
+    }
+
+    fn own_limits(&self, user: &UserId) -> Result<Option<UserLimits>, ErrorBody> {
+        Ok(decode(self.reads.read_inline(|view| view.user_limits(user))?.as_ref()))
     }
 
     /// Counts a device's write, which has this many queue references.
     pub(crate) fn meter_write(
         &self,
         device: &DeviceSession,
-        limits: Option<UserLimits>,
+        (limits, settings): (Option<UserLimits>, &active::Active),
         (command, references, kind): (&Command, usize, Allowance),
         now: Instant,
     ) -> Metered {
         let Some(limits) = limits else { return Ok(None) };
-        let (user, mut demands) = (device.user.clone(), Vec::with_capacity(5));
+        let (user, mut demands) = (device.user.clone(), Vec::with_capacity(6));
+        let ConnectionMeter { allowances, known_peer, .. } = &mut *device.meter.lock();
         demands.extend([kind.times(1), kind.of_connection().times(1)]);
         if kind != Allowance::ReadMarks {
-            let (begun, recipients, requests) =
-                self.reads.read_inline(|view| reach(view, &limits, &user, command))?;
+            let (begun, recipients, requests) = match target_of(command) {
+                Some(Target::Conversation(_) | Target::Announcement(_)) => (0, 0, 0),
+                Some(Target::User(peer)) if known_peer.as_ref() == Some(peer) => (0, 0, 0),
+                _ => self.reads.read_inline(|view| reach(view, &limits, &user, command))?,
+            };
+            if let (Some(Target::User(peer)), 0) = (target_of(command), begun) {
+                *known_peer = Some(peer.clone());
+            }
             let bytes = WRITE_BYTES
                 + command.encoded_len() as u64
                 + REFERENCE_BYTES * references as u64
                 + MEMBER_BYTES * recipients;
             demands.extend([
-                Demand { may_overdraw: protects(command), ..Allowance::Bytes.times(bytes) },
+                Demand {
+                    may_overdraw: protects(command),
+                    max_per_day: self.max_daily_bytes(&user, &limits, settings),
+                    ..Allowance::Bytes.times(bytes)
+                },
                 Allowance::Conversations.times(begun),
                 Allowance::Recipients.times(recipients),
                 Allowance::ContactRequests.times(requests),
             ]);
             demands.retain(|demand| demand.amount > 0);
         }
-        self.rate_limiters.take((&user, &mut device.pace.lock()), &limits, &demands, now)?;
+        self.rate_limiters.take((&user, allowances), &limits, &demands, now)?;
         Ok(Some(Box::new(Taken { user, limits, demands })))
     }
 
     /// Returns what a write has taken but not used. One with an unknown outcome keeps all.
     pub(crate) fn settle(&self, mut taken: Taken, result: &Result<Committed, Failure>) {
         match result {
-            Err(Failure::Submit(SubmitError::DeadlineExceeded)) => return,
+            Err(Failure::Submit(SubmitError::DeadlineExceeded)) => return self.keep(&taken),
             Err(_) => {}
             Ok(done) => match done.reply {
                 Reply::Sent { duplicate: true, .. } | Reply::Created { duplicate: true, .. } => {}
                 // An earlier message in flight has begun the conversation.
                 Reply::Sent { seq: 2.., .. } => {
-                    taken.demands.retain(|it| it.allowance != Allowance::Bytes);
+                    self.keep(&taken);
+                    taken.demands.retain(|it| {
+                        matches!(it.allowance, Allowance::Conversations | Allowance::Recipients)
+                    });
+                    if taken.demands.is_empty() {
+                        return;
+                    }
                 }
-                _ => return,
+                _ => return self.keep(&taken),
             },
         }
         self.refund(&taken);
+    }
+
+    /// Counts the bytes that a request has taken towards its user's share of the disk.
+    pub(crate) fn keep(&self, taken: &Taken) {
+        if let Some(bytes) = taken.demands.iter().find(|it| it.allowance == Allowance::Bytes) {
+            self.count_stored(&taken.user, bytes.amount);
+        }
     }
 
     pub(crate) fn refund(&self, taken: &Taken) {
@@ -141,12 +211,17 @@ impl Service {
     }
 
     /// Counts a request that is no write of a device. Stale settings do not refuse it, if this node reaches a leader.
-    pub(crate) async fn meter(&self, user: &UserId, demands: &[Demand]) -> Metered {
+    pub(crate) async fn meter(&self, by: &Lease, demands: &[Demand]) -> Metered {
+        let user = &by.user;
         let take = |settings: &active::Active| {
-            let Some(limits) = self.limits_of(user, settings) else { return Ok(None) };
+            let Some(limits) = self.limits_of(by, settings) else { return Ok(None) };
+            let mut demands = demands.to_vec();
+            for bytes in demands.iter_mut().filter(|it| it.allowance == Allowance::Bytes) {
+                bytes.max_per_day = self.max_daily_bytes(user, &limits, settings);
+            }
             let connection = &mut Allowances::default();
-            self.rate_limiters.take((user, connection), &limits, demands, Instant::now())?;
-            Ok(Some(Box::new(Taken { user: user.clone(), limits, demands: demands.to_vec() })))
+            self.rate_limiters.take((user, connection), &limits, &demands, Instant::now())?;
+            Ok(Some(Box::new(Taken { user: user.clone(), limits, demands })))
         };
         let refusal = match take(&self.settings.get()) {
             Err(refusal) => refusal,
@@ -170,17 +245,16 @@ impl Service {
     /// `rate_limited`.
     pub async fn meter_request(&self, by: &Lease) -> Result<(), ErrorBody> {
         if by.rights == Rights::User {
-            Box::pin(self.meter(&by.user, &[Allowance::Requests.times(1)])).await?;
+            Box::pin(self.meter(by, &[Allowance::Requests.times(1)])).await?;
         }
         Ok(())
     }
 
     /// Counts a connection's requests. Returns how long it is to read no more.
-    pub fn pace(&self, user: &UserId, requests: usize, now: Instant) -> Option<Duration> {
-        let settings = self.settings.get();
-        settings.policies.user_request_rate?;
+    pub fn pace(&self, device: &DeviceSession, requests: usize, now: Instant) -> Option<Duration> {
+        let (user, limits) = (&device.user, self.limits_of_device(device, &self.settings.get())?);
         let demand = Allowance::Requests.times(requests as u64);
-        let pause = self.rate_limiters.count(user, &self.limits_of(user, &settings)?, demand, now);
+        let pause = self.rate_limiters.count(user, &limits, demand, now);
         pause.inspect(|_| self.hub.usage.limited(user))
     }
 }
@@ -203,6 +277,18 @@ fn protects(command: &Command) -> bool {
     }
 }
 
+/// Where a send goes; `None` for any other write.
+fn target_of(command: &Command) -> Option<&Target> {
+    match command {
+        Command::Send { target, .. }
+        | Command::Post { wanted: PostRequest::Message { target, .. }, .. }
+        | Command::PostKeepingUnread { wanted: PostRequest::Message { target, .. }, .. } => {
+            Some(target)
+        }
+        _ => None,
+    }
+}
+
 /// The conversations that a write begins, the others whom it brings into one, and its contact requests.
 fn reach(
     view: &View<'_>,
@@ -217,15 +303,10 @@ fn reach(
         let is_new = u64::from(is_counted && view.direct(user, other)?.is_none());
         Ok((is_new, is_new, 0))
     };
+    if let Some(Target::User(other)) = target_of(command) {
+        return direct(other);
+    }
     match command {
-        Command::Send { target: Target::User(other), .. }
-        | Command::Post {
-            wanted: PostRequest::Message { target: Target::User(other), .. }, ..
-        }
-        | Command::PostKeepingUnread {
-            wanted: PostRequest::Message { target: Target::User(other), .. },
-            ..
-        } => direct(other),
         Command::CreateConversation { kind: ConversationKind::Direct, members, .. } => {
             direct(members.iter().find(|it| *it != user).unwrap_or(user))
         }

@@ -2,15 +2,17 @@
 //!
 //! They are one replicated metadata record, which an administrator can change at runtime. They never restrict a backend.
 
+pub(crate) mod stored;
 mod blocks;
 pub(crate) mod rates;
 pub(crate) mod metering;
+pub(crate) mod disk_shares;
 mod presets;
 mod admin;
 
 use roost_protocol::current::{
-    self as protocol, AddMembers, CreateConversation, Edit, MarkRead, Profile, SendMessage,
-    SetPush, SetRelation, Target,
+    self as protocol, AddMembers, CreateConversation, Edit, Profile, SendMessage, SetPush,
+    SetRelation, Target,
 };
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::Fault;
@@ -23,13 +25,10 @@ use crate::conversations::change::details;
 use crate::convert::{conversation_id, user_id, user_ids};
 use crate::errors::{error, submit_error};
 use crate::notifications::senders::check_registration;
-use crate::settings::decode;
 
-pub(crate) use roost_api::policies::{
-    Blocks, Edits, PolicySet as Policies, PushTokens, Recipients, Whom,
-};
+pub(crate) use roost_api::policies::{PolicySet as Policies, PushTokens, Recipients, Whom};
 
-pub(crate) use self::blocks::{are_blocks_strict, hide_read_marks, typing_audience};
+pub(crate) use self::blocks::{hide_read_marks, typing_audience};
 
 /// The policies' metadata key.
 pub(crate) fn metadata_key() -> MetadataKey {
@@ -38,7 +37,7 @@ pub(crate) fn metadata_key() -> MetadataKey {
 
 /// The policies, by the same state as the records that they govern.
 pub(crate) fn stored_in(view: &View<'_>) -> Result<Policies, Fault> {
-    Ok(decode(view.metadata(&metadata_key())?.as_ref()).unwrap_or_default())
+    Ok(stored::decode(view.metadata(&metadata_key())?.as_ref()))
 }
 
 /// The `policy` column of the table of operations, with the request that it governs.
@@ -51,10 +50,9 @@ pub(crate) enum Policy<'a> {
     Add(&'a AddMembers),
     /// `contact_requests`.
     Relation(&'a SetRelation),
+    /// Only those who may send in a conversation edit there.
     Edits(&'a Edit),
     Profiles(&'a Profile),
-    /// `blocks`, which rejects nothing, but decides who is notified.
-    Blocks(&'a MarkRead),
     /// A push sender refuses tokens that it cannot use.
     PushToken(&'a SetPush),
 }
@@ -71,7 +69,6 @@ impl Policy<'_> {
     /// Whether it also applies to backends.
     pub(crate) fn governs_backends(self) -> bool {
         match self {
-            Self::Blocks(_marker) => true,
             Self::PushToken(request) => names_sender(request),
             Self::Direct(_)
             | Self::Creation(_)
@@ -111,12 +108,8 @@ impl Policy<'_> {
             Self::Creation(_) => (policies.groups, policies.add) != (Whom::Anyone, Whom::Anyone),
             Self::Add(_) => policies.add != Whom::Anyone,
             // A stop adds no content.
-            Self::Edits(edit) => {
-                policies.edits == Edits::Writers
-                    && (edit.body.is_some() || edit.data.is_some() || edit.streaming)
-            }
+            Self::Edits(edit) => edit.body.is_some() || edit.data.is_some() || edit.streaming,
             Self::Profiles(_profile) => policies.profiles != Whom::Anyone,
-            Self::Blocks(_) => false,
             Self::PushToken(request) => names_sender(request),
         }
     }
@@ -186,7 +179,7 @@ impl Policy<'_> {
                 why.await?.map_or(Ok(preconditions), |why| Err(submit_error(&why.into())))
             }
             Self::PushToken(request) => check_registration(service, request).map(|()| Vec::new()),
-            Self::Direct(_) | Self::Blocks(_) => Ok(Vec::new()),
+            Self::Direct(_) => Ok(Vec::new()),
         }
     }
 }
@@ -274,10 +267,16 @@ pub(crate) async fn visible(
             if view.relation(&other, &user)?.blocks {
                 continue;
             }
-            if audience == Whom::Anyone
-                || other == user
-                || precondition(view, &user, audience, &other)?.is_some()
-            {
+            let is_contact =
+                || Ok::<_, Fault>(view.relation(&user, &other)?.contact == Contact::Yes);
+            let is_visible = other == user
+                || match audience {
+                    Whom::Anyone => true,
+                    Whom::Shared => is_contact()? || view.shares_by_consent(&user, &other)?,
+                    Whom::Contacts => is_contact()?,
+                    Whom::BackEnd => false,
+                };
+            if is_visible {
                 seen.push(other);
             }
         }
@@ -296,9 +295,10 @@ pub(crate) fn may_read_profile(
     if audience == Whom::Anyone || reader == owner {
         return Ok(true);
     }
-    // A contact request shows who makes it.
+    // A contact request shows who makes it, and a message who wrote it.
     Ok(audience != Whom::BackEnd
         && !view.relation(owner, reader)?.blocks
         && (view.relation(reader, owner)?.contact == Contact::Wanted
-            || precondition(view, reader, audience, owner)?.is_some()))
+            || precondition(view, reader, audience, owner)?.is_some()
+            || audience == Whom::Shared && view.sees_former_member(reader, owner)?))
 }

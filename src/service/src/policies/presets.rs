@@ -1,56 +1,74 @@
-//! Presets: named sets of policies.
+//! Presets: named changes of several policies.
 
 use roost_api::policies::{GroupVisibility, Recipients};
 
-use super::{Blocks, Edits, Policies, PushTokens, Whom};
+use super::{Policies, PushTokens, Whom};
 
-const MIB: u64 = 1024 * 1024;
-
-/// The policies for open sign-up. Each of the current ones that is stricter stays.
-pub(super) fn public(current: &Policies) -> Policies {
-    fn at_most<T: Ord + Copy>(limit: &mut Option<T>, max: T) {
-        *limit = Some(limit.map_or(max, |limit| limit.min(max)));
+/// The policies as a preset leaves them; `None` for an unknown name.
+pub(super) fn apply(name: &str, current: Policies) -> Option<Policies> {
+    match name {
+        "public" => Some(public(current)),
+        "unlimited" => Some(unlimited(current)),
+        "limited" => Some(limited(current)),
+        _ => None,
     }
-    let mut it = current.clone();
-    // Anybody can begin a direct conversation, so `shared` would not hide presence.
+}
+
+/// For open sign-up. Each of the current policies that is stricter stays.
+fn public(mut it: Policies) -> Policies {
+    // One reply to a stranger would show presence under `shared`.
     if matches!(it.presence, Whom::Anyone | Whom::Shared) {
         it.presence = Whom::Contacts;
     }
     if it.profile_readers == Whom::Anyone {
         it.profile_readers = Whom::Shared;
     }
-    it.edits = Edits::Writers;
-    it.blocks = Blocks::Strict;
     it.push_tokens = PushTokens::Exclusive;
     it.group_visibility = GroupVisibility::Members;
     it.recipients = Recipients::Known;
-    at_most(&mut it.user_rate, 600);
-    at_most(&mut it.connection_rate, 600);
-    at_most(&mut it.user_request_rate, 6_000);
-    at_most(&mut it.user_upload_rate, 600);
-    at_most(&mut it.user_bytes_per_day, 16 * MIB);
-    at_most(&mut it.user_file_bytes_per_day, 256 * MIB);
-    at_most(&mut it.user_conversations_per_day, 200);
-    at_most(&mut it.user_recipients_per_day, 2_000);
-    at_most(&mut it.user_contact_requests_per_day, 100);
-    at_most(&mut it.user_devices_per_day, 200);
+    it
+}
+
+/// For load tests: no limits.
+fn unlimited(mut it: Policies) -> Policies {
+    (it.user_rate, it.connection_rate) = (None, None);
+    (it.user_request_rate, it.user_upload_rate) = (None, None);
+    (it.user_bytes_per_day, it.user_file_bytes_per_day) = (None, None);
+    (it.user_conversations_per_day, it.user_recipients_per_day) = (None, None);
+    (it.user_contact_requests_per_day, it.user_devices_per_day) = (None, None);
+    it
+}
+
+/// Gives each limit that is not set its default.
+fn limited(current: Policies) -> Policies {
+    let (presence, push_tokens) = (current.presence, current.push_tokens);
+    let mut it = current.with_current_defaults();
+    (it.presence, it.push_tokens) = (presence, push_tokens);
     it
 }
 
 #[cfg(test)]
 mod tests {
+    use roost_api::usage::UserLimits;
+
     use super::*;
-    use crate::policies::metering::{limits_in, values};
+    use crate::policies::metering::limits_in;
 
     #[test]
-    fn the_public_preset_sets_every_limit_and_loosens_nothing() {
-        let preset = public(&Policies::default());
-        assert!(values(&mut limits_in(&preset)).iter().all(|limit| limit.is_some()));
-        assert_eq!(public(&preset), preset);
-        let mut strict = preset;
+    fn the_public_preset_loosens_nothing() {
+        let mut strict = public(Policies::default());
         strict.direct = Whom::Contacts;
         strict.presence = Whom::BackEnd;
         strict.user_rate = Some(1);
-        assert_eq!(public(&strict), strict);
+        assert_eq!(public(strict.clone()), strict);
+    }
+
+    #[test]
+    fn every_limit_is_lifted_and_comes_back_and_nothing_else_changes() {
+        let mut before = Policies::default();
+        (before.presence, before.push_tokens) = (Whom::Anyone, PushTokens::Shared);
+        let lifted = unlimited(before.clone());
+        assert_eq!(limits_in(&lifted), UserLimits::default());
+        assert_eq!(limited(lifted), before);
     }
 }

@@ -98,11 +98,22 @@ pub(crate) struct Demand {
     pub(crate) amount: u64,
     /// Whether it may use as much again as the allowance.
     pub(crate) may_overdraw: bool,
+    /// What the [disk](super::disk_shares) leaves of a daily limit.
+    pub(crate) max_per_day: u64,
+}
+
+impl Demand {
+    fn rate(&self, limits: &UserLimits) -> Option<(&'static str, Rate)> {
+        let (name, mut rate) = self.allowance.rate(limits)?;
+        rate.amount = rate.amount.min(self.max_per_day);
+        rate.burst = rate.burst.min(self.max_per_day);
+        Some((name, rate))
+    }
 }
 
 impl Allowance {
     pub(crate) fn times(self, amount: u64) -> Demand {
-        Demand { allowance: self, amount, may_overdraw: false }
+        Demand { allowance: self, amount, may_overdraw: false, max_per_day: u64::MAX }
     }
 }
 
@@ -110,13 +121,20 @@ impl Allowance {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Rate {
     amount: u64,
+    /// The limit that was set. A disk may lower `amount` below it, which must not reset a limiter.
+    limit: u64,
     period: Duration,
     burst: u64,
 }
 
 impl Rate {
     pub(crate) fn per_minute(amount: u64) -> Self {
-        Self { amount, period: MINUTE, burst: (amount / BURST_DIVISOR).max(MIN_BURST) }
+        Self {
+            amount,
+            limit: amount,
+            period: MINUTE,
+            burst: (amount / BURST_DIVISOR).max(MIN_BURST),
+        }
     }
 
     fn per_day(amount: u64) -> Self {
@@ -124,7 +142,7 @@ impl Rate {
     }
 
     fn at_once(amount: u64, period: Duration) -> Self {
-        Self { amount, period, burst: amount }
+        Self { amount, limit: amount, period, burst: amount }
     }
 
     /// The time in which this amount is regained, up to a year.
@@ -147,7 +165,7 @@ impl RateLimiter {
     }
 
     fn full_at(&self, rate: Rate, now: Instant) -> Instant {
-        self.0.filter(|(_, amount)| *amount == rate.amount).map_or(now, |(at, _)| at.max(now))
+        self.0.filter(|(_, limit)| *limit == rate.limit).map_or(now, |(at, _)| at.max(now))
     }
 
     /// How long it takes until this amount fits into `capacity`, unless it does now.
@@ -157,7 +175,7 @@ impl RateLimiter {
     }
 
     fn add(&mut self, rate: Rate, amount: u64, now: Instant) {
-        self.0 = Some((self.full_at(rate, now) + rate.time_for(amount), rate.amount));
+        self.0 = Some((self.full_at(rate, now) + rate.time_for(amount), rate.limit));
     }
 
     fn is_idle(&self, now: Instant) -> bool {
@@ -195,7 +213,8 @@ impl RateLimiters {
         demands: &[Demand],
         now: Instant,
     ) -> Result<(), ErrorBody> {
-        let limited = demands.iter().filter_map(|it| Some((it, it.allowance.rate(limits)?)));
+        let limited =
+            demands.iter().filter(|it| it.amount > 0).filter_map(|it| Some((it, it.rate(limits)?)));
         self.with(user, now, |user| {
             let mut longest = None;
             for (demand, (name, rate)) in limited.clone() {
@@ -254,9 +273,9 @@ impl RateLimiters {
         let Some(user) = users.get_mut(user) else { return };
         for demand in demands {
             if let Some((_, rate)) =
-                demand.allowance.rate(limits).filter(|(_, it)| it.period == DAY)
-                && let RateLimiter(Some((full_at, amount))) = user.of(demand.allowance)
-                && *amount == rate.amount
+                demand.rate(limits).filter(|(_, it)| it.period == DAY && demand.amount > 0)
+                && let RateLimiter(Some((full_at, limit))) = user.of(demand.allowance)
+                && *limit == rate.limit
             {
                 *full_at = full_at.checked_sub(rate.time_for(demand.amount)).unwrap_or(*full_at);
             }
@@ -279,9 +298,10 @@ impl RateLimiters {
 fn exceeded(name: &str, rate: Rate, wait: Duration) -> ErrorBody {
     let wait_ms = wait.as_millis() as u64 + 1;
     let message = format!(
-        "{name}: per-user rate limit exceeded ({} a {}); try again in {}",
+        "{name}: per-user rate limit exceeded ({} a {}{}); try again in {}",
         rate.amount,
         if rate.period == DAY { "day" } else { "minute" },
+        if rate.amount < rate.limit { ", by this user's share of the disk" } else { "" },
         humantime::format_duration(Duration::from_secs(wait_ms.div_ceil(1_000)))
     );
     error(ErrorCode::RateLimited, message).after_ms(wait_ms)
@@ -354,6 +374,17 @@ mod tests {
         all.refund(&"eve".parse().unwrap(), &limits, &both(250, 1));
         take(&all, &limits, &both(10, 1), now).unwrap();
         assert!(take(&all, &limits, &both(1, 0), now).is_err());
+    }
+
+    #[test]
+    fn a_disk_that_changes_its_size_does_not_refill_an_allowance() {
+        let (all, now) = (RateLimiters::default(), Instant::now());
+        let limits = limits(r#"{"user_bytes_per_day": 1000}"#);
+        let bytes =
+            |amount, max_per_day| [Demand { max_per_day, ..Allowance::Bytes.times(amount) }];
+        take(&all, &limits, &bytes(100, 100), now).unwrap();
+        let why = take(&all, &limits, &bytes(1, 101), now).unwrap_err();
+        assert!(why.message.contains("101 a day, by this user's share"), "{}", why.message);
     }
 
     #[test]

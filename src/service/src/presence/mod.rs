@@ -8,6 +8,7 @@
 mod recent;
 mod recheck;
 mod watches;
+mod withheld;
 pub(crate) mod typing;
 pub(crate) mod last_seen;
 
@@ -64,6 +65,8 @@ pub(crate) struct Presence {
     has_updates: Notify,
     /// Signalled when a user is watched.
     watched: Notify,
+    /// Signalled when a watch is refused.
+    refused: Notify,
     /// Whose watches the policy may no longer allow.
     pub(crate) rechecks: Rechecks,
 }
@@ -71,6 +74,7 @@ pub(crate) struct Presence {
 #[derive(Debug, Default)]
 struct State {
     watches: Watches,
+    withheld: withheld::Withheld,
     /// Watched users with a local connect or disconnect.
     moved: HashSet<UserId>,
     peers: BTreeMap<NodeId, Peer>,
@@ -141,10 +145,9 @@ impl Presence {
 
     /// Ends all watches of a session.
     pub(crate) fn unwatch(&self, notifier: &Arc<Notifier>) {
-        let users = notifier.mail.unwatch();
-        if !users.is_empty() {
-            self.state.lock().watches.unwatch(notifier, &users);
-        }
+        let mut state = self.state.lock();
+        state.withheld.forget(notifier);
+        state.watches.unwatch(notifier, &notifier.mail.unwatch());
     }
 
     /// Hides a user from a session, which sees all of that user's devices go offline.
@@ -236,6 +239,9 @@ impl Query for QueryPresence {
             let mut state = presence.state.lock();
             if state.hidden == hidden {
                 let answer = watch(&mut state, (user, notifier), &requested, &users);
+                if !state.withheld.is_empty() {
+                    presence.refused.notify_one();
+                }
                 // A recheck that began meanwhile has missed these watches.
                 if presence.rechecks.round() != round {
                     presence.rechecks.add(user);
@@ -266,6 +272,7 @@ fn watch(
             if notifier.mail.unwatch_one(user) {
                 state.watches.hide(notifier, user);
             }
+            state.withheld.add(notifier, watcher, user);
         }
         if !state.watches.has_capacity(users.len()) {
             return Err(watch_limit_error());
@@ -365,6 +372,7 @@ pub(crate) fn start(service: &Arc<Service>) {
     service.spawn(Job::on_demand("presence_rights").critical(), |it| recheck::run(it).boxed());
     service
         .spawn(Job::on_demand("presence_reports").finishes_step(), |it| notify_peers(it).boxed());
+    service.spawn(Job::on_demand("presence_withheld"), |it| withheld::run(it).boxed());
     service.spawn(last_seen::job(), |it| last_seen::run(it).boxed());
 }
 

@@ -225,6 +225,16 @@ impl Watches {
         }
     }
 
+    /// Like [`Self::watch`], and tells the session of the devices that are online.
+    pub(crate) fn reveal(&mut self, notifier: &Arc<Notifier>, users: &[UserId], now: Instant) {
+        for OnlineUser { user, devices } in self.online_devices(users, now) {
+            for device in &devices {
+                notify(&[Arc::clone(notifier)], &user, device, true);
+            }
+        }
+        self.watch(notifier, users);
+    }
+
     /// Ends a session's watches of these users.
     pub(crate) fn unwatch<'a>(
         &mut self,

@@ -50,7 +50,7 @@ impl Service {
     }
 
     async fn execute(&self, origin: Origin, request: Request) -> Result<Response, ErrorBody> {
-        let command = self.encode(&origin, &table::row(&request)?, &self.settings.get(), None)?;
+        let command = self.encode(&origin, &table::row(&request)?, None)?;
         let _charges = self.await_share(&origin.user, &command).await?;
         let is_user = matches!(origin.caller, Caller::Backend { is_privileged: false });
         let named = access::of(&request).conversation.filter(|_| is_user).map(CompactString::from);

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use roost_protocol::ErrorBody;
 use roost_protocol::current::Operation;
-use roost_storage::model::{DeviceId, UserId};
+use roost_storage::model::UserId;
 use tokio::time::Instant;
 
 use crate::Service;
+use crate::devices::session::DeviceSession;
 use crate::hub::notifier::Notifier;
 
 /// An operation that stores nothing.
@@ -20,7 +21,7 @@ pub struct Reader<'a> {
     pub service: &'a Service,
     pub user: UserId,
     /// `None` for a backend that asks in the user's name.
-    pub device: Option<DeviceId>,
+    pub device: Option<Arc<DeviceSession>>,
     /// Whether a backend asks with its own permissions in the conversation.
     pub is_privileged: bool,
     /// Notifies its session of later changes.

@@ -1,7 +1,7 @@
 //! The write path of every [`Caller`]: token, rate limit, policies, filter and budget.
 //!
 //! If this node's cached settings require no check, the write is submitted at once, conditional on their [version](Basis). So is
-//! a send that the cached policies and filter allow. Any other write, or one rejected as stale, is checked against fresh
+//! a send or an edit that the cached policies and filter allow. Any other write, or one rejected as stale, is checked against fresh
 //! settings and submitted once. Its conditions are that the facts on which the policy relied still hold, and that the
 //! user's name was not reused. A command keeps its [turn](crate::devices::turns) in the connection's order while it may
 //! need resubmitting.
@@ -176,7 +176,7 @@ impl Service {
     ) -> Result<Started, Failure> {
         let (row, checks, cached) =
             (table::row(&request)?, origin.caller.checks(), self.settings.get());
-        let command = self.encode(&origin, &row, &cached, None)?;
+        let command = self.encode(&origin, &row, None)?;
         let needs_text = shown::is_needed(self, &command);
         let is_governed = checks.device.is_some()
             || needs_text
@@ -193,7 +193,7 @@ impl Service {
             let (bytes, references) = (command.encoded_len(), self.cluster.fan_out(&command));
             let sender = Sender::User(device.user.clone());
             charge = Some(self.budget.shares.charge(sender, shares::cost(bytes, references)));
-            let limits = self.limits_of(&device.user, &cached);
+            let limits = (self.limits_of_device(device, &cached), &*cached);
             metered = self.meter_write(device, limits, (&command, references, row.allowance), now);
             if metered.is_ok() {
                 self.hub.usage.wrote(&device.user, (bytes as u64, references), now);
@@ -203,7 +203,8 @@ impl Service {
         let needs_no_check = is_admitted
             && applicable_policy(checks, &row, &cached).is_none()
             && filter::applicable(&cached, checks.filter, row.content).is_none();
-        let is_optimistic = needs_no_check || is_admitted && matches!(request, Request::Send(_));
+        let is_optimistic =
+            needs_no_check || is_admitted && matches!(request, Request::Send(_) | Request::Edit(_));
         let basis = cached.version.filter(|_| is_optimistic).map(|it| Basis::of(self, checks, it));
         let taken = metered.unwrap_or_default();
         let stage = match basis {
@@ -419,7 +420,6 @@ impl Service {
         &self,
         origin: &Origin,
         row: &Row<'_>,
-        settings: &Active,
         rewrite: Option<&Rewrite>,
     ) -> Result<Command, ErrorBody> {
         let is_privileged = matches!(origin.caller, Caller::Backend { is_privileged: true });
@@ -430,7 +430,6 @@ impl Service {
             is_device: origin.caller.checks().device.is_some(),
             attempt: origin.attempt,
             version: self.version(),
-            policies: &settings.policies,
             rewrite,
         })?;
         // The cluster refuses a command until its own version is active.

@@ -10,7 +10,6 @@ use roost_storage::model::{DeviceId, UserId};
 
 use crate::errors::{submit_error, unexpected_reply};
 use crate::filter::Rewrite;
-use crate::policies::Policies;
 
 /// An operation that goes through the log.
 pub(crate) trait Write: Sync {
@@ -28,7 +27,6 @@ pub(crate) struct Encoder<'a> {
     pub(crate) attempt: Attempt,
     /// The active state machine version.
     pub(crate) version: u32,
-    pub(crate) policies: &'a Policies,
     /// The filter's replacement content.
     pub(crate) rewrite: Option<&'a Rewrite>,
 }

@@ -14,7 +14,8 @@ use tokio::time::Instant;
 
 use super::stored;
 use crate::errors::submit_error;
-use crate::policies::{Policies, metering};
+use crate::policies::disk_shares::HeavyUsers;
+use crate::policies::{self, Policies, metering};
 use crate::revocations::Revocations;
 use crate::{Service, filter, signers};
 
@@ -29,6 +30,7 @@ pub(crate) struct Active {
     pub policies: Policies,
     /// Their per-user limits, if they set any.
     pub(crate) limits: Option<UserLimits>,
+    pub(crate) heavy_users: HeavyUsers,
     /// The message filter, if one is set.
     pub filter: Option<filter::Settings>,
     pub(crate) revocations: Revocations,
@@ -66,17 +68,28 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     if cached.version == version && (version.is_some() || cached.applied == applied) {
         return Ok(cached);
     }
-    let policies = stored(service, &crate::policies::metadata_key())?.unwrap_or_default();
+    let policies =
+        policies::stored::decode(service.reads.metadata(&policies::metadata_key())?.as_ref());
+    let heavy_users = stored(service, &HeavyUsers::metadata_key())?.unwrap_or_default();
     let filter = stored(service, &filter::Settings::metadata_key())?;
+    let filter = filter.map(filter::Settings::with_default_kinds);
     let revocations = stored(service, &Revocations::metadata_key())?.unwrap_or_default();
     let sign_in_url = crate::sign_in::stored_url(service)?;
     signers::load_keys(service)?;
     if filter != cached.filter {
         service.filter.reset();
     }
-    let limits = Some(metering::limits_in(&policies)).filter(|it| *it != UserLimits::default());
-    let active =
-        Arc::new(Active { version, applied, policies, limits, filter, revocations, sign_in_url });
+    let limits = metering::enforced(&policies, service.options.raises_default_limits);
+    let active = Arc::new(Active {
+        version,
+        applied,
+        policies,
+        limits,
+        heavy_users,
+        filter,
+        revocations,
+        sign_in_url,
+    });
     *cache.active.write() = Arc::clone(&active);
     if active.revocations != cached.revocations {
         service.hub.recheck_sessions();

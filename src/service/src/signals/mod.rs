@@ -30,7 +30,6 @@ use crate::convert::{conversation_id, user_id};
 use crate::errors::{error, field, submit_error};
 use crate::hub::registry::Hub;
 use crate::limits::MAX_SIGNAL_MEMBERS;
-use crate::policies;
 use crate::policies::rates::Allowance;
 use crate::requests::query::{Query, Reader};
 
@@ -86,6 +85,7 @@ impl Query for protocol::Signal {
         // A mute or block may have been acknowledged at another node.
         service.cluster.read_barrier(deadline).await.map_err(|why| submit_error(&why))?;
         let content = LiveContent::Signal { to: to.clone(), kind: self.kind, data: self.data };
+        let device = device.map(|session| session.device.clone());
         let event = LiveEvent { conversation, user, device, content };
         let now_ms = service.cluster.unix_ms();
         let checked = service.reads.view(move |view| {
@@ -155,11 +155,8 @@ fn signal_recipients(
     };
     hub.retain_connected(&mut members);
     let mut recipients = Vec::with_capacity(members.len());
-    let is_strict = !members.is_empty() && policies::are_blocks_strict(view)?;
     for member in members {
-        if !(view.relation(&member, sender)?.blocks
-            || is_strict && view.relation(sender, &member)?.blocks)
-        {
+        if !(view.relation(&member, sender)?.blocks || view.relation(sender, &member)?.blocks) {
             recipients.push(member);
         }
     }

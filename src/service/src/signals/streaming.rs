@@ -116,14 +116,17 @@ async fn extend_within_limits(
     message: &Message,
     (text, existing_len): (&str, usize),
 ) -> Result<(usize, String), ErrorBody> {
-    if by.device.is_none() {
+    let Some(device) = &by.device else {
         return extend(by, key, message, (text, existing_len)).await;
-    }
+    };
     let (service, bytes) = (by.service, (text.len() - existing_len) as u64);
-    let taken = service.meter(&by.user, &[Allowance::Bytes.times(bytes)]).await?;
+    let taken = service.meter(&device.lease, &[Allowance::Bytes.times(bytes)]).await?;
     let result = extend(by, key, message, (text, existing_len)).await;
     match &result {
-        Ok(_) => service.hub.usage.streamed(&by.user, bytes),
+        Ok(_) => {
+            service.hub.usage.streamed(&by.user, bytes);
+            taken.iter().for_each(|taken| service.keep(taken));
+        }
         // The leader may have the text.
         Err(why) if why.code.outcome_unknown() => {}
         Err(_) => taken.iter().for_each(|taken| service.refund(taken)),
@@ -157,7 +160,7 @@ impl Query for Append {
                 texts.lock().append(&key.0, &message, (from as u64, chunk)).map_err(limit_error)?;
             let update = TextUpdate {
                 user: by.user.clone(),
-                device: by.device.clone(),
+                device: by.device.as_ref().map(|session| session.device.clone()),
                 offset: from as u64,
             };
             relay::grew(by.service, &key, &update);

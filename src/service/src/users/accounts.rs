@@ -21,7 +21,7 @@ use crate::notifications::push::PushToken;
 use crate::profiles::stored::decode_profile;
 use crate::reads::shown_ms;
 use crate::reports::report_out;
-use crate::settings::{active, decode};
+use crate::settings::decode;
 use crate::wechat::account::Account;
 use crate::wechat::followers;
 use crate::{Backend, Requester, Service};
@@ -174,7 +174,7 @@ async fn read(
 
 /// The user's own line, and its devices.
 async fn user_lines(service: &Service, user: UserId) -> Result<Vec<ExportLine>, ErrorBody> {
-    let now = (active::load(service)?.policies.blocks, service.cluster.unix_ms());
+    let now = service.cluster.unix_ms();
     let read = service.reads.view(move |view| {
         let profile = view
             .metadata(&MetadataKey::User(user.clone()))?

@@ -8,7 +8,6 @@ use roost_storage::store::{MetadataKey, View};
 use sha2::{Digest as _, Sha256};
 
 use crate::limits::MAX_WECHAT_REPLY_BYTES;
-use crate::policies::Blocks;
 use crate::profiles::stored::decode_profile;
 
 /// Queue items read at a time.
@@ -82,7 +81,6 @@ impl Backlog {
         view: &View<'_>,
         (user, account): (&UserId, &UserId),
         cursor: u64,
-        blocks: Blocks,
         now_ms: u64,
     ) -> Result<Self, Fault> {
         let page = view.queue_page(user, cursor, PAGE, now_ms)?;
@@ -99,7 +97,7 @@ impl Backlog {
             if view.role_of(user, &id)?.is_none()
                 || message.seq < view.first_for(&id, &record, user)?
                 || view.is_quiet(&id, user)? && !(is_mentioned && view.mentions_only(&id, user)?)
-                || blocks == Blocks::Strict && view.relation(user, &message.sender)?.blocks
+                || view.relation(user, &message.sender)?.blocks
             {
                 continue;
             }

@@ -14,9 +14,7 @@ use super::compose::Backlog;
 use super::follower::Follower;
 use crate::convert::user_id;
 use crate::errors::{bad_request, error, field, submit_error};
-use crate::policies::Blocks;
 use crate::reads::page_limit;
-use crate::settings::active;
 use crate::{Backend, Service};
 
 /// A follower as the API shows it; `None` for one who is not this account's, has left or was deleted.
@@ -24,7 +22,7 @@ pub(crate) fn shown(
     view: &View<'_>,
     account: &Account,
     (device, link): (&DeviceId, &Link),
-    (blocks, now_ms): (Blocks, u64),
+    now_ms: u64,
 ) -> Result<Option<api::Follower>, Fault> {
     let (Some(user), Some(openid)) = (&link.user, account.openid(device)) else { return Ok(None) };
     let Some(record) = view.device(user, device)? else { return Ok(None) };
@@ -38,16 +36,15 @@ pub(crate) fn shown(
         allowance: allowance.unwrap_or(0),
         window_ends_at_ms,
         held: follower.held(now_ms),
-        waiting: Backlog::read(view, (user, &account.user), record.cursor, blocks, now_ms)?.len()
-            as u32,
+        waiting: Backlog::read(view, (user, &account.user), record.cursor, now_ms)?.len() as u32,
     }))
 }
 
 impl Service {
-    /// The account as of now, and what showing its followers depends on.
-    async fn official_account(&self, name: &str) -> Result<(Account, (Blocks, u64)), ErrorBody> {
-        let blocks = active::fresh(self, self.deadline()).await?.policies.blocks;
-        Ok((Account::read(self, name)?, (blocks, self.cluster.unix_ms())))
+    /// The account as of now, and the time in milliseconds since the Unix epoch.
+    async fn official_account(&self, name: &str) -> Result<(Account, u64), ErrorBody> {
+        self.read_barrier().await?;
+        Ok((Account::read(self, name)?, self.cluster.unix_ms()))
     }
 
     /// A page of an account's followers.

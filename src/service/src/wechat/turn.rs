@@ -22,7 +22,6 @@ use super::follower::Follower;
 use crate::Service;
 use crate::errors::submit_error;
 use crate::outbound::WECHAT;
-use crate::settings::active;
 
 /// How long an unsubscription is remembered, in milliseconds: longer than a callback's timestamp is accepted.
 const TOMBSTONE_TTL_MS: u64 = 10 * 60 * 1_000;
@@ -100,14 +99,12 @@ impl Turn<'_> {
             self.watch(Some(&user));
             let (reader, account, device) =
                 (user.clone(), self.account.user.clone(), self.device.clone());
-            let blocks = active::load(service)?.policies.blocks;
             let read = service.reads.view(move |view| {
                 let is_suspended = view.access(&reader)?.suspended_at_ms.is_some();
                 let Some(record) = view.device(&reader, &device)?.filter(|_| !is_suspended) else {
                     return Ok(None);
                 };
-                let backlog =
-                    Backlog::read(view, (&reader, &account), record.cursor, blocks, now_ms)?;
+                let backlog = Backlog::read(view, (&reader, &account), record.cursor, now_ms)?;
                 Ok(Some((record.cursor, backlog, view.streams_of(&reader)?)))
             });
             let Some((cursor, backlog, streams)) = read.await? else {

@@ -64,10 +64,8 @@ pub(crate) struct Meter {
 
 impl Meter {
     /// Creates a meter for these `host:port` addresses.
-    pub(crate) fn new(addresses: &[String]) -> anyhow::Result<Self> {
-        let apis = addresses
-            .iter()
-            .map(|address| Api::new(std::slice::from_ref(address), &Access::default()));
+    pub(crate) fn new(addresses: &[String], access: &Access) -> anyhow::Result<Self> {
+        let apis = addresses.iter().map(|address| Api::new(std::slice::from_ref(address), access));
         let all_local = addresses.iter().all(|address| is_loopback(address));
         Ok(Self { apis: apis.collect::<Result<_, _>>()?, all_local })
     }

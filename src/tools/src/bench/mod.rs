@@ -61,7 +61,7 @@ const DELIVERY_GROUP_SIZE: usize = 500;
 /// Benchmark a cluster
 ///
 /// Creates conversations among many users, runs the phases, and reports throughput, latency and each node's
-/// resource use. The data stays on the nodes, so use a dedicated cluster.
+/// resource use. The data stays on the nodes, so use a dedicated cluster. Users' limits do not apply to it.
 ///
 /// Connections are spread over all nodes, and each belongs to one user. WebSocket connections use MessagePack.
 #[derive(Debug, Args)]
@@ -218,7 +218,7 @@ impl Bench {
             self.body,
             self.skew,
         );
-        let meter = Meter::new(&addresses)?;
+        let meter = Meter::new(&addresses, &self.target.access()?)?;
         let mut sessions = None;
         if self.phase.contains(&Phase::Send) {
             let open = prepare::open_sessions(&nodes, connections, "bench").await?;

@@ -117,6 +117,7 @@ pub(crate) fn activate(tx: &mut Tx<'_>, version: u32) -> Result<Reply, Refusal> 
     legacy::expiry::begin_migration(tx, version)?;
     crate::files::gc_index::begin_migration(tx, version)?;
     crate::files::protection::begin_migration(tx, version)?;
+    crate::members::consent::forget_cached_senders(tx);
     let state = &mut tx.ledger.state;
     if version >= version::OWN_REVOCATIONS
         && state.since(version::CONDITIONS)

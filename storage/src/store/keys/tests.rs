@@ -83,6 +83,7 @@ fn the_metadata_records_of_version_10_keep_their_keys() {
         ),
         (crate::messages::keys::stopped(&id, 258), "0d7805672d302d310000000000000102"),
         (crate::messages::keys::own_unread(&"bob".parse().unwrap(), &id), "0d7903626f62672d302d31"),
+        (crate::members::keys::consent(&id, &user_id), "0da005672d302d31626f62"),
         (crate::imports::record::keys::unfinished(id.as_str()), "0d7b00672d302d31"),
         (crate::imports::record::keys::finished(&id), "0d7c00672d302d31"),
         (crate::imports::record::keys::restart(&id), "0d7d00672d302d31"),

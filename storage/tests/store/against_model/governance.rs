@@ -20,6 +20,10 @@ pub(super) fn conversation(store: &Store, model: &Model, id: &ConversationId, no
     for (user, _) in model.members(id).iter().take(8) {
         let label = store.view(|view| view.label_for(id, user)).unwrap();
         assert_eq!(label.as_deref(), model.label_for(id, user), "label of {id} for {user}");
+        if let Some(expected) = model.consent(id, user) {
+            let found = store.view(|view| view.has_consented(id, user)).unwrap();
+            assert_eq!(found, expected, "consent of {user} to {id}");
+        }
     }
     for message in store.history(id, HistoryRange::Newest, 30, now_ms).unwrap().messages {
         let seq = message.seq;

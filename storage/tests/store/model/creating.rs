@@ -121,6 +121,9 @@ impl Model {
             self.check_not_blocked(&owner, &all_members)?;
             self.make_group(new, &all_members)
         };
+        if !duplicate {
+            self.bring_in(&id, Some(&owner), &all_members);
+        }
         let reply = Reply::Created { conversation: id, duplicate };
         self.record_request(owner, client_id, request, attempt, reply)
     }
@@ -194,6 +197,7 @@ impl Model {
             )?;
         }
         let id = self.make_group(new, &all_members);
+        self.bring_in(&id, Some(&owner).filter(|_| !by_backend), &all_members);
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
         self.govern(&id, terms, change);
         let now_ms = self.now_ms;

@@ -18,6 +18,7 @@ use super::{Model, bad_request, forbidden, too_large, unsupported_version};
 #[derive(Debug, Default)]
 pub(super) struct Governed {
     pub(super) by_backend: bool,
+    pub(super) consents: super::consent::Consents,
     controls: BTreeMap<ConversationId, Controls>,
     /// Each conversation's label, and its members' own.
     labels: BTreeMap<(ConversationId, Option<UserId>), CompactString>,

@@ -452,6 +452,8 @@ impl Model {
             if known.members.contains_key(user) || known.banned.contains(user) || has_left {
                 continue;
             }
+            self.governed.consents.forget(id, user);
+            let known = self.live(id).unwrap();
             let role = if known.kind == ConversationKind::Direct {
                 if is_blocked { Role::Muted } else { Role::Member }
             } else if it.role.runs() {

@@ -34,13 +34,19 @@ impl Model {
         if !is_allowed && !is_permitted(conversation, role, |terms| terms.add) {
             return Err(forbidden());
         }
-        let new: BTreeSet<UserId> =
-            members.into_iter().filter(|user| !conversation.members.contains_key(user)).collect();
+        let (known, new): (BTreeSet<UserId>, BTreeSet<UserId>) =
+            members.into_iter().partition(|user| conversation.members.contains_key(user));
         self.check_exist(&new)?;
         if let Actor::User(actor) = actor {
             self.check_not_blocked(actor, &new)?;
         }
-        self.admit(id, &new, !self.controls(id).is_managed())
+        let reply = self.admit(id, &new, !self.controls(id).is_managed())?;
+        let initiator = if let Actor::User(user) = actor { Some(user) } else { None };
+        self.bring_in(id, initiator, &new);
+        if initiator.is_none() || self.governed.by_backend {
+            self.bring_in(id, None, &known);
+        }
+        Ok(reply)
     }
 
     pub(super) fn join(&mut self, user: UserId, id: &ConversationId) -> Outcome {
@@ -48,12 +54,17 @@ impl Model {
         self.check_exist([&user])?;
         let known = self.live(id)?;
         if known.members.contains_key(&user) {
-            return Ok(Reply::Members { count: known.members.len() as u32 });
+            let count = known.members.len() as u32;
+            self.governed.consents.set(id, &user, true);
+            return Ok(Reply::Members { count });
         }
         if known.terms.is_open != Some(true) {
             return Err(forbidden());
         }
-        self.admit(id, &BTreeSet::from([user]), false)
+        let new = BTreeSet::from([user]);
+        let reply = self.admit(id, &new, false)?;
+        self.bring_in(id, None, &new);
+        Ok(reply)
     }
 
     /// Adds members. With `may_own`, the first becomes the owner of an empty conversation.

@@ -87,6 +87,7 @@ impl Model {
             drop(self.delete_conversation(&id));
             let kind = ConversationKind::Direct;
             self.insert_conversation(&id, kind, Retention::Forever, &members, None);
+            self.bring_in(&id, Some(&sender), &members);
         }
         let (now_ms, is_v6) = (self.now_ms, self.cleanup.is_supported);
         let (is_recorded, purges) = (self.clocks.ok_if_supported().is_ok(), self.supports_purging);
@@ -109,6 +110,9 @@ impl Model {
         check_reply_target(&extras, hidden_to, seq as usize - 1)?;
         if is_member {
             self.admit_content((&sender, &id), &extras, ttl_ms.is_some())?;
+        }
+        if is_member {
+            self.governed.consents.set(&id, &sender, true);
         }
         self.protect_files((&sender, &id), &extras);
         self.users.entry(sender.clone()).or_default();

@@ -31,7 +31,7 @@ impl<L: Link> Driver<L> {
         let bytes = work.bytes + self.session.unsent_bytes().saturating_sub(unsent);
         let requests = work.requests + bytes / BYTES_PER_REQUEST;
         if requests > 0
-            && let Some(pause) = self.context.pace(&device.user, requests, self.now)
+            && let Some(pause) = self.context.pace(device, requests, self.now)
         {
             self.session.pauses += 1;
             let until = self.now + pause;

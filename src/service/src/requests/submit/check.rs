@@ -93,7 +93,7 @@ impl Check<'_> {
             _ => None,
         };
         let (command, current) =
-            (service.encode(origin, row, &cached, rewrite).ok()?, basis.condition(&origin.user));
+            (service.encode(origin, row, rewrite).ok()?, basis.condition(&origin.user));
         let command = match preconditions.is_empty() {
             true => command.only_if(current),
             false => command.only_if_both(
@@ -137,12 +137,12 @@ impl Check<'_> {
         let (checks, fresh) = (origin.caller.checks(), self.settings_after(undecided).await?);
         if let Some(device) = checks.device {
             device.check(service)?;
-            let limits = service.limits_of(&device.user, &fresh);
+            let limits = service.limits_of_device(device, &fresh);
             if limits != taken.as_ref().map(|it| it.limits) {
                 taken.take().inspect(|outdated| service.refund(outdated));
-                let command = service.encode(origin, row, &fresh, None)?;
+                let command = service.encode(origin, row, None)?;
                 let write = (&command, service.cluster.fan_out(&command), row.allowance);
-                match service.meter_write(device, limits, write, Instant::now()) {
+                match service.meter_write(device, (limits, &fresh), write, Instant::now()) {
                     Ok(now) => *taken = now,
                     Err(why) => self.refuse_unless_stored(why).await?,
                 }
@@ -161,7 +161,7 @@ impl Check<'_> {
             Some((_, answer)) if !service.is_retry(&origin.user, row).await? => answer?,
             _ => service.ask_filter(checks, &origin.user, row, &fresh).await?,
         };
-        Ok((service.encode(origin, row, &fresh, rewrite.as_ref())?, preconditions))
+        Ok((service.encode(origin, row, rewrite.as_ref())?, preconditions))
     }
 
     /// A retry of a stored request gets its original response at a daily limit, which could outlast the dedup window.
@@ -172,7 +172,7 @@ impl Check<'_> {
             && service.is_retry(&origin.user, row).await?
         {
             // The rate per minute still bounds such log entries.
-            return service.meter(&device.user, &[row.allowance.times(1)]).await.map(drop);
+            return service.meter(&device.lease, &[row.allowance.times(1)]).await.map(drop);
         }
         service.hub.usage.limited(&origin.user);
         Err(why)
@@ -184,8 +184,7 @@ impl Check<'_> {
 
     async fn settings_after(&self, undecided: Undecided) -> Result<Arc<Active>, ErrorBody> {
         // While the write waits, its encoded size counts against the budget.
-        let command =
-            self.service.encode(self.origin, self.row, &self.service.settings.get(), None)?;
+        let command = self.service.encode(self.origin, self.row, None)?;
         active::fresh_for(self.service, (&command, undecided == Undecided::Rejected), self.deadline)
             .await
     }
@@ -212,11 +211,12 @@ impl Check<'_> {
     /// fingerprint that only the original content matches.
     pub(super) async fn resubmit_original(&self) -> Result<Committed, Failure> {
         let Self { service, origin, row, deadline } = *self;
-        let settings = self.fresh_settings().await?;
+        // For its read barrier.
+        self.fresh_settings().await?;
         if !service.is_retry(&origin.user, row).await? {
             return Err(Failure::Submit(Rejection::ClientIdReused.into()));
         }
-        Ok(service.submit(service.encode(origin, row, &settings, None)?, deadline).await?)
+        Ok(service.submit(service.encode(origin, row, None)?, deadline).await?)
     }
 
     /// The error for a write whose preconditions failed at apply time. It is not resubmitted, since later writes may
