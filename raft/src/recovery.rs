@@ -37,6 +37,8 @@ use crate::wire;
 
 /// Entries that are read at a time.
 const READ_ENTRIES: u64 = 64;
+/// The commands with which a new history begins are split into entries of this many.
+const FIRST_COMMANDS_PER_ENTRY: usize = 128;
 
 /// A stopped node's data and known members.
 #[derive(Debug, Clone)]
@@ -245,9 +247,12 @@ pub fn stand_alone(log: &Log, survey: &Survey) -> io::Result<()> {
     let retired = survey.others.keys().map(|node| Command::RetireNode { node: *node });
     // Reuse the newest entry's timestamp: this machine's unverified clock must not expire anything.
     let commands = [activate].into_iter().chain(retired).chain(survey.first.iter().cloned());
-    let batch = Batch { at_ms: survey.stamp_ms, commands: commands.collect() };
-    let batch = codec::encode_batch(&batch).map_err(io::Error::other)?;
-    let payloads = [EntryPayload::Membership(alone), EntryPayload::Normal(Proposal(batch.into()))];
+    let mut payloads = vec![EntryPayload::Membership(alone)];
+    for commands in commands.collect::<Vec<_>>().chunks(FIRST_COMMANDS_PER_ENTRY) {
+        let batch = Batch { at_ms: survey.stamp_ms, commands: commands.to_vec() };
+        let batch = codec::encode_batch(&batch).map_err(io::Error::other)?;
+        payloads.push(EntryPayload::Normal(Proposal(batch.into())));
+    }
     let entries = payloads.into_iter().zip(last.index + 1..).map(|(payload, index)| {
         encode_entry(&Entry::new(log_id(LogPosition { term, index }), payload))
     });

@@ -12,6 +12,7 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use futures_util::future::join_all;
+use roost_cluster::host;
 use roost_cluster::recovery::Survey;
 use roost_config::{ExtraSettings, path_parser};
 use roost_node::Survivor;
@@ -23,7 +24,7 @@ use tokio::time::timeout;
 use self::newer::Newer;
 use self::request::Request;
 use super::backup::reach_buckets_as_node;
-use super::restore::checklist;
+use super::restore::{checklist, later};
 
 /// The confirmation that the operator must type.
 const CONFIRMATION: &str = "yes";
@@ -52,7 +53,8 @@ pub(crate) struct Recover {
     /// destination]
     #[arg(long, value_name = "FILE|FOLDER")]
     backups: Option<String>,
-    /// Continue with the node's own state, even if the backups are newer or cannot be read
+    /// Continue with the node's own state, even if the backups are newer or cannot be read; their sign-outs and
+    /// revocations are still applied if they can be read
     #[arg(long, conflicts_with = "backups")]
     without_backups: bool,
     /// The key that the backups were encrypted with [default: backup.key in the key directory]
@@ -135,10 +137,11 @@ impl Recover {
         if !self.yes && !confirm()? {
             bail!("nothing was changed");
         }
-        match newer {
-            Some(newer) => newer.replace(node).await?,
-            None => node.stand_alone()?,
-        }
+        let later = newer::find_later(&node, self.backups.as_deref(), &key).await;
+        later::report(&match newer {
+            Some(newer) => newer.replace(node, later).await?,
+            None => host::run_blocking(move || node.stand_alone(&later)).await??,
+        });
         say!("");
         if request.has_paused_node {
             say!("done: node {id} is now a single-node cluster, and continues by itself.");

@@ -2,6 +2,7 @@
 
 pub(super) mod checklist;
 pub(super) mod chosen;
+pub(super) mod later;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -11,10 +12,12 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use roost_backups::{
-    FileSource, KEY_FILE, Location, bucket_url, name_of_keys, open_keys, write_keys,
+    FileSource, KEY_FILE, Location, Name, bucket_url, name_of_keys, open_keys, write_keys,
 };
 use roost_config::{NodeConfig, path_parser};
-use roost_node::{IDENTITY_FILE, Restored, check_empty, fetch_restored_files, restore_messages};
+use roost_node::{
+    IDENTITY_FILE, Later, Restored, check_empty, fetch_restored_files, restore_messages,
+};
 use roost_storage::model::FileId;
 use roost_tools::folder::NODE_FILE;
 use roost_tools::output::{note, number, say, time};
@@ -29,6 +32,8 @@ use super::serve::Serve;
 /// webhooks, push senders, WeChat replies and scheduled backups are paused: resume them with `roost webhook set`,
 /// `roost push resume`, `roost wechat resume` and `roost backup schedule paused=no`.
 /// Start it with `roost serve` and the same settings, then invite more nodes.
+///
+/// If later backups lie beside the restored state, their sign-outs, suspensions, removals and revocations are applied to it.
 ///
 /// The command fails if a file is missing, or the time of --until is ambiguous or beyond the saved log. If it fails or is interrupted while
 /// it copies files, repeat it to resume, or start the node, which fetches the rest.
@@ -52,6 +57,9 @@ pub(crate) struct Restore {
     /// The last log entry to restore, if a wrong clock made the time of --until ambiguous; the error names the candidates
     #[arg(long, value_name = "ENTRY", requires = "until")]
     until_entry: Option<u64>,
+    /// Bring back the members of groups who left, were removed or were banned later, as after a mistaken removal
+    #[arg(long)]
+    undo_removals: bool,
     /// The ID of the cluster whose backups to restore, if several share the directory; see `roost backup list`
     #[arg(long, value_name = "ID", value_parser = chosen::cluster)]
     cluster: Option<String>,
@@ -143,15 +151,23 @@ impl Restore {
             Location::parse(url)?.probe().await?;
         }
         let fetched = chosen.fetch(&key, temp_parent).await?;
-        let (later, is_incomplete) = (
+        let (file_source, is_incomplete) = (
             FileSource::of_restore(request, &fetched.files, fetched.key.as_ref())?,
             fetched.files.is_incomplete(),
         );
+        let mut later = Later::default();
+        if let Some(full) = Name::parse(&chosen.backup) {
+            match later::find(&chosen.location, (full.cluster(), Some(&full.text)), &key).await {
+                Ok(found) => later = Later { undoes_removals: self.undo_removals, ..found },
+                Err(why) => later::warn(&format!("{why:#}")),
+            }
+        }
         let (node, files_to) = (config.clone(), self.files_to.clone());
         let restored = fetched.restore(move |saved, parts| {
-            restore_messages(&node, saved, (parts, &later), files_to.as_deref())
+            restore_messages(&node, saved, &later, (parts, &file_source), files_to.as_deref())
         });
-        let (Restored { counts, token_keys, files, .. }, folder) = restored.await?;
+        let (Restored { counts, token_keys, files, carried_over, .. }, folder) = restored.await?;
+        later::report(&carried_over);
         folder.inspect(|folder| note!("moved files go to {folder}"));
         if let Some(old_keys) = &old_keys {
             write_keys(old_keys, &keys)?;

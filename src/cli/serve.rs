@@ -16,7 +16,6 @@ use roost_config::{
 };
 use roost_edge::{EdgeOptions, Supervisor};
 use roost_node::{self as node, MetDamage, Node, Phase, Renumbered, is_repair_due};
-use roost_service::warnings::SET_ISSUERS;
 use roost_storage::engine::sled::SledEngine;
 use roost_tools::dev::{KILL, READY};
 use roost_tools::folder::{Description, NODE_FILE, NodeEntry, refuse_cluster_folder};
@@ -122,9 +121,6 @@ impl Serve {
         let node_id = Arc::new(AtomicU64::new(config.node_id));
         start_logging(&config, Arc::clone(&node_id));
         report_ignored(&config.log);
-        if let Some(warning) = config.unchecked_issuer() {
-            tracing::warn!("INSECURE: {warning}. {SET_ISSUERS}");
-        }
         let files = open_files::raise_limit();
         if files < LOW_FILE_LIMIT {
             tracing::warn!(
@@ -425,10 +421,6 @@ async fn print_welcome(config: &NodeConfig, node: &Node) {
     announce!("  {roost} token alice{data}");
     announce!("  {roost} status{data}");
     announce!("  curl http://{address}/healthz");
-    if let Some(warning) = config.unchecked_issuer() {
-        announce!("");
-        announce!("WARNING: {warning}. {SET_ISSUERS}.");
-    }
     if !address.ip().is_loopback() && config.plain_http == PlainHttp::Anywhere {
         note!(
             "note: unencrypted clients are still accepted; once all use https:// and wss://, set \

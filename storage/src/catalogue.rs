@@ -277,6 +277,8 @@ pub(crate) enum Kind {
     Binding = 147,
     BoundUser = 148,
     Invitations = 149,
+    PushAccess = 150,
+    BindingsSince = 151,
     Consent = 160,
     FormerAnswer = 170,
     FieldVersions = 171,

@@ -139,3 +139,14 @@ async fn an_issuers_fast_clock_does_not_save_what_it_has_issued() {
     assert_eq!(status(&node, "/v1/files", &token).await, 401);
     node.node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_cannot_read_its_store_shows_only_its_status() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    let (admin, command_line) = (node.admin(), node.mint("roost-cli", None, true));
+    node.node.cluster().store().fail(&roost_storage::Fault::corrupt("a test"));
+    assert_eq!(status(&node, "/v1/cluster", &admin).await, 200);
+    assert_eq!(status(&node, "/v1/usage", &command_line).await, 200);
+    assert_eq!(status(&node, "/v1/usage", &admin).await, 500);
+}

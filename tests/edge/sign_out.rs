@@ -24,13 +24,13 @@ async fn a_sign_out_ends_connections_and_old_tokens_at_every_node() {
     assert!(laptop.ask(2, "set_push", json!({ "token": "t" })).await["ok"].is_object());
 
     node.admin_request("DELETE", "/v1/users/ann/devices/phone?revoke=true", None).await;
-    for (token, device) in [(&lost, "phone"), (&any, "phone"), (&any, "another")] {
+    for (token, device) in [(&lost, "phone"), (&any, "phone"), (&any, "another"), (&any, "laptop")]
+    {
         assert!(connect(other, token, device).await.is_none(), "{device}");
     }
     assert_eq!(phone.end().await, ("unauthorized".to_owned(), 4001));
     let message = json!({ "to": "bob", "client_id": "1", "body": "still here" });
     assert!(laptop.ask(3, "send", message).await["ok"].is_object());
-    let mut laptop = connect(other, &any, "laptop").await.unwrap();
     let found = node.token("ann");
     let mut phone = connect(other, &found, "phone").await.unwrap();
 

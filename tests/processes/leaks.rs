@@ -6,9 +6,9 @@ use roost_client::Connection;
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite;
 
-use crate::authority;
 use crate::harness::{Cluster, connected, eventually, output_text, roost};
 use crate::repair::await_log_text;
+use crate::{authority, programs};
 
 const PAGE: &str = include_str!("../../docs/operations/leaks.md");
 
@@ -147,6 +147,51 @@ fn an_administrators_token_with_or_without_a_name() {
     run(&cluster, 0, "revoke roost-cli --file-urls --logout-keys");
     assert!(!unnamed.iter().any(|token| is_valid(&cluster, token)));
     assert!(is_valid(&cluster, &open_console(&cluster, "")));
+}
+
+/// Whether an invitation gets a new node its certificate.
+fn admits_node(command: &str) -> bool {
+    let folder = tempfile::tempdir().unwrap();
+    let arguments: Vec<_> = command.split(' ').skip(1).chain(["--no-start"]).collect();
+    let output = programs::run(folder.path(), &arguments);
+    assert!(
+        output.status.success() || output_text(&output).contains("invitation"),
+        "{}",
+        output_text(&output)
+    );
+    output.status.success()
+}
+
+#[test]
+fn a_node_invitation_ends_with_its_token_and_its_key_but_not_with_a_sign_out() {
+    let cluster = one_node();
+    let invite = |name: &str| {
+        let token = run(&cluster, 0, &format!("token {name} --admin"));
+        run(&cluster, 0, &format!("node invite --token {token}"))
+    };
+    for procedure in ["An administrator's token", "A node invitation", "A token key"] {
+        let invitation = invite("ops");
+        follow(&cluster, procedure, &[]);
+        assert!(!admits_node(&invitation), "{procedure}");
+    }
+    let invitation = invite("other");
+    run(&cluster, 0, "user sign-out other");
+    run(&cluster, 0, "revoke ops");
+    assert!(admits_node(&invitation));
+}
+
+#[test]
+fn an_invitation_has_tls_and_the_audit_log_names_every_invitee() {
+    let cluster = activated(Cluster::start(1, &["--advertise", "chat.example.org:7070"]));
+    let users: Vec<_> = (0..200).map(|number| format!("{number:060}")).collect();
+    let list = cluster.folder().join("crew.csv");
+    fs::write(&list, format!("id\n{}", users.join("\n"))).unwrap();
+    let last = run(&cluster, 0, &format!("user invite --csv {}", list.display()));
+    assert!(last.contains(",https://chat.example.org:7070/chat#"), "{last}");
+    eventually("the audit log has all", || {
+        let log = cluster.log_output(0);
+        users.iter().all(|user| log.contains(user)).then_some(())
+    });
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! An identity provider as an operator sets it up: the issuer, the rights, the warning, a proxy and an outage.
+//! An identity provider as an operator sets it up: the issuer, the audience, the rights, a proxy and an outage.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,6 +15,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
 use crate::harness::{Cluster, eventually, output_text, within_deadline};
+use crate::programs::{failure, run};
 
 const ISSUER: &str = "https://id.example/ours";
 
@@ -47,8 +48,7 @@ impl Provider {
     /// A token that claims to be an administrator's.
     fn token(&self, kid: &str, issuer: &str) -> String {
         let header = Header { kid: Some(kid.to_owned()), ..Header::new(Algorithm::EdDSA) };
-        let claims =
-            json!({ "sub": "alice", "exp": 4_000_000_000_u64, "iss": issuer, "admin": true });
+        let claims = json!({ "sub": "alice", "exp": 4_000_000_000_u64, "iss": issuer, "aud": "chat", "admin": true });
         jsonwebtoken::encode(&header, &claims, &self.key).unwrap()
     }
 }
@@ -69,18 +69,24 @@ fn await_status(cluster: &Cluster, token: &str, status: u16) {
 }
 
 #[test]
-fn without_an_issuer_tokens_do_what_they_did_and_the_operator_is_warned() {
+fn a_provider_needs_issuers_and_audiences_and_its_administrators_an_operators_choice() {
     let provider = Provider::start();
-    let cluster = Cluster::start(1, &["--token-jwks", &provider.url]);
-    await_status(&cluster, &provider.token("one", "another tenant"), 200);
-    let status = cluster.command("status").output().unwrap();
-    assert!(status.status.success(), "{}", output_text(&status));
-    for text in [cluster.log_output(0), output_text(&status)] {
-        assert!(
-            text.contains("token_issuers") && text.contains("download every message"),
-            "{text}"
-        );
+    let folder = tempfile::tempdir().unwrap();
+    let refusal =
+        failure(&run(folder.path(), &["serve", "--check", "--token-jwks", &provider.url]));
+    for setting in ["token_issuers", "token_audiences", "token_provider_rights"] {
+        assert!(refusal.contains(setting), "{refusal}");
     }
+    let settings = [
+        "--token-jwks",
+        &provider.url,
+        "--token-issuers",
+        ISSUER,
+        "--token-audiences=chat",
+        "--token-provider-rights=admin",
+    ];
+    let cluster = Cluster::start(1, &settings);
+    await_status(&cluster, &provider.token("one", ISSUER), 200);
     // The node has not noticed the outage when the first token with a new key arrives.
     provider.is_down.store(true, Ordering::Relaxed);
     assert_eq!(admin_request(&cluster, &provider.token("two", ISSUER)).0, 503);
@@ -94,8 +100,15 @@ fn clients_wait_out_an_outage_and_then_have_user_rights() {
     // Nothing listens at the key set's own address: only the proxy leads there.
     let closed = roost_launcher::free_address();
     let jwks = format!("http://{closed}/jwks");
-    let settings =
-        ["--token-jwks", &jwks, "--token-issuers", ISSUER, "--outbound-proxy", &provider.url];
+    let settings = [
+        "--token-jwks",
+        &jwks,
+        "--token-issuers",
+        ISSUER,
+        "--token-audiences=chat",
+        "--outbound-proxy",
+        &provider.url,
+    ];
     let cluster = Cluster::start(1, &settings);
     let (ours, theirs) = (provider.token("one", ISSUER), provider.token("one", "another tenant"));
     let (status, error) = admin_request(&cluster, &ours);

@@ -71,10 +71,13 @@ def test_recover_takes_newer_backups_and_reuses_no_id(site: Site) -> None:
 def test_backups_that_recover_gave_up_are_named_by_restore(site: Site) -> None:
     site.schedule_backups()
     site.leave_behind(site.c)
+    site.a.run("user", "suspend", "eve")
     await_log_saved(site.a)
     site.lose(site.a, site.b)
     site.c.run("recover", "--yes", "--without-backups")
     site.start()
+    until("it serves", site.serving)
+    assert site.c.api.call("GET", "/v1/users/eve/suspension")["suspended"]
     until("a new chain", lambda: len(list(site.saved.glob("*.backup.sealed"))) > 1)
     new = Node(site.c.binary, site.folder / "new", f"--backup-key={site.c.data}/keys/backup.key")
     said = new.attempt("restore", site.saved, "--check", *new.settings).stderr

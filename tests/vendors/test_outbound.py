@@ -192,7 +192,7 @@ def test_every_caller_through_a_failure(
         ]
         settings = ["--acme-domains=chat.example", f"--acme-directory={acme.url}"]
         settings += [f"--token-jwks={provider.url}", f"--token-issuers={provider.url}"]
-        settings += [f"--otlp-endpoint={collector.url}"]
+        settings += ["--token-audiences=roost", f"--otlp-endpoint={collector.url}"]
         node = enter(closing(Cluster(tmp_path, authority, *settings, nodes=1)))
         node.command("backup", "schedule", "to=s3://chat/p", "log=10s")
         until("the first backup", lambda: "created the backup" in node.log())

@@ -70,7 +70,6 @@ function clusterFindings({ nodes, isAvailable, up, voters, needed, view, verdict
 
 /** @param {string} code of a warning @param {string} name @returns {Kind} */
 function kindOf(code, name) {
-  if (code === 'issuer_unchecked') return 'issuer'
   if (code.startsWith('certificate_')) return 'certificate'
   return name ? 'outbound' : 'warning'
 }

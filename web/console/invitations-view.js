@@ -8,6 +8,7 @@ import { duration, time } from './words.js'
 import { say } from './words-invitations.js'
 
 /** @typedef {{ user: string, name: string, url: string, qr: string, expires_at_ms: number }} Invitation */
+/** @typedef {{ user: string, name: string, new_name: string }} ExistingUser */
 
 const INVITATIONS = '/v1/sign-in/invitations'
 
@@ -45,9 +46,9 @@ export function invitationsView({ api }, user = '') {
     sheet,
   )
 
-  /** @param {object} request @param {boolean} existing */
-  async function send(request, existing) {
-    const answer = await api.change('POST', INVITATIONS, { ...request, existing, qr: true })
+  /** @param {object} request @param {string[]} confirmed the IDs of existing users */
+  async function send(request, confirmed) {
+    const answer = await api.change('POST', INVITATIONS, { ...request, confirmed, qr: true })
     sheet.prepend(...answer.invitations.map(card))
     warnings.replaceChildren(...warningNotes(answer.advice))
     made.hidden = false
@@ -58,16 +59,19 @@ export function invitationsView({ api }, user = '') {
     const submit = /** @type {HTMLButtonElement} */ (form.querySelector('.primary'))
     /** @param {object} request */
     const invite = (request) =>
-      send(request, false).then(
+      send(request, []).then(
         () => true,
-        (error) => {
+        async (error) => {
           if (error.code !== 'already_exists') throw error
+          /** @type {{ existing?: ExistingUser[] }} */
+          const { existing = [] } = await api.change('POST', INVITATIONS, { ...request, dry_run: true })
+          const confirmed = existing.map(({ user }) => user)
           return confirmChange({
             title: say('existing_title'),
             says: say('existing_says'),
-            field: el('p', { class: 'note', lang: 'en' }, error.message.split('. Choose')[0]),
+            field: existingUsers(existing),
             action: say('existing'),
-            run: () => send(request, true),
+            run: () => send(request, confirmed),
           })
         },
       )
@@ -131,6 +135,19 @@ export function invitationsView({ api }, user = '') {
     settingsCard(api),
   )
   return { node, title: say('title'), stop: () => {} }
+}
+
+/** Every user that a confirmation covers, with both names. @param {ExistingUser[]} users */
+function existingUsers(users) {
+  const headings = [say('user'), say('present_name'), say('new_name')]
+  const row = (/** @type {ExistingUser} */ { user, name, new_name }) =>
+    el('tr', {}, ...[user, name, new_name].map((text) => el('td', { dir: 'auto' }, text)))
+  return el(
+    'table',
+    { class: 'existing-users' },
+    el('thead', {}, el('tr', {}, ...headings.map((text) => el('th', { scope: 'col' }, text)))),
+    el('tbody', {}, ...users.map(row)),
+  )
 }
 
 /** One person's invitation, which is also a slip to print. @param {Invitation} invitation */

@@ -378,20 +378,6 @@ export const FINDINGS = {
       todo: ['恢复备份：', '$ roost backup schedule paused=no'],
     },
   },
-  issuer: {
-    en: {
-      title: 'The issuer of login tokens is not checked',
-      means: 'On node {nodes}, {message}.',
-      todo: ['{action}.'],
-    },
-    zh: {
-      title: '未校验登录令牌的签发者',
-      means: '节点 {nodes}：{message}。',
-      todo: [
-        '在每个节点上把 `token_issuers` 设为身份提供方的 `iss` 值。此后它的令牌只有用户权限，除非 `token_provider_rights` 授予更多。',
-      ],
-    },
-  },
   certificate: {
     en: {
       title: 'The certificate needs attention',

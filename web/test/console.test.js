@@ -244,20 +244,13 @@ nightly('an operator sees why a webhook gets nothing, and has it called again', 
 nightly('the console shows each warning of the nodes once', async () => {
   const page = await visit(browser, await nodes.link('console'))
   const warnings = [
-    {
-      code: 'issuer_unchecked',
-      message: 'anybody may log in',
-      action: 'Set token_issuers',
-      unhealthy: false,
-    },
     { code: 'of_a_newer_version', message: 'something fails', action: 'Repair it', unhealthy: true },
   ]
   await page.route('**/v1/cluster', async (route) => {
     const response = await route.fetch()
     await route.fulfill({ response, json: { ...(await response.json()), warnings } })
   })
-  await page.getByRole('heading', { level: 2, name: 'The issuer of login tokens is not checked' }).click()
-  await page.getByText('On node 1, 2, 3, anybody may log in.').waitFor({ state: 'attached' })
+  await page.getByRole('heading', { level: 2, name: 'A warning from node 1, 2, 3' }).waitFor()
   await page.getByText('Repair it.').waitFor()
   await page.unrouteAll({ behavior: 'ignoreErrors' })
   assert.deepEqual(errorsOf(page), [])

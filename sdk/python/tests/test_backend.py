@@ -268,9 +268,11 @@ def test_a_lost_phone_a_sign_out_and_a_suspension(cluster: Cluster, named: Named
     assert connects(first, "phone")
     assert connects(first, "laptop")
     backend.remove_device(ann, "phone", revoke=True)
-    assert (connects(first, "phone"), connects(first, "laptop")) == (False, True)
+    assert (connects(first, "phone"), connects(first, "laptop")) == (False, False)
+    between = backend.create_token(ann).token
+    assert connects(between, "laptop")
     backend.sign_out(ann)
-    assert not connects(first, "laptop")
+    assert not connects(between, "laptop")
     second = backend.create_token(ann).token
     assert connects(second, "laptop")
     backend.suspend(ann)

@@ -55,6 +55,9 @@ pub enum RotationStep {
 pub struct TokenKeys {
     /// The keys.
     pub keys: Vec<TokenKey>,
+    /// Stands for the caller's token and its key. `roost node invite` stores it, so that an invitation ends with those.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provenance: Option<String>,
 }
 
 /// A key that signs tokens.

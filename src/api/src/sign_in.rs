@@ -162,10 +162,17 @@ pub struct NewInvitations {
     pub people: Vec<Invitee>,
     /// A CSV file whose first line names the columns `id` and `name`, in Base64.
     pub csv_base64: Option<String>,
-    /// Whether these may be users who exist. An invitation gives access to all that its user has.
+    /// The IDs of those who exist, and are the same people. An invitation gives access to all that its user has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub confirmed: Vec<String>,
+    /// Confirms the user of a request that has only one person.
     #[serde(default)]
     #[schema(default = false)]
     pub existing: bool,
+    /// Whether to invite nobody, and to list the users who need a confirmation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(default = false)]
+    pub dry_run: bool,
     /// Whether each invitation comes with a QR code.
     #[serde(default)]
     #[schema(default = false)]
@@ -191,6 +198,22 @@ pub struct Invitations {
     pub invitations: Vec<Invitation>,
     /// What the administrator should know or change.
     pub advice: Vec<String>,
+    /// After a dry run: the users who exist, and are not confirmed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub existing: Vec<ExistingUser>,
+}
+
+/// A user to whose messages an invitation would give access.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ExistingUser {
+    /// The user ID.
+    #[schema(value_type = Id)]
+    pub user: String,
+    /// The user's present name.
+    pub name: String,
+    /// The name that the invitation would set.
+    pub new_name: String,
 }
 
 /// A link that signs one device in, once.
@@ -228,7 +251,7 @@ pub struct OwnDevice {
     #[schema(value_type = Id)]
     pub id: String,
     pub kind: DeviceKind,
-    /// When it first connected, in milliseconds since the Unix epoch.
+    /// When it signed in, in milliseconds since the Unix epoch.
     pub registered_at_ms: u64,
     /// When it was last used, to within a day, in milliseconds since the Unix epoch.
     pub used_at_ms: u64,

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct Warning {
-    /// The kind of warning, such as `issuer_unchecked` or `certificate_expiring`. More may be added.
+    /// The kind of warning, such as `provider_unavailable` or `certificate_expiring`. More may be added.
     pub code: String,
     /// What is wrong.
     pub message: String,

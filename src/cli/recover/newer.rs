@@ -1,15 +1,21 @@
 //! Compares the surviving node with its cluster's backups.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use roost_backups::{FileSource, Location, Name, backup_lineage, check_part};
 use roost_cluster::host;
-use roost_node::Survivor;
+use roost_node::{CarriedOver, Later, Survivor};
 use roost_storage::store::Lineage;
 use roost_tools::output::{announce as say, number, time};
+use tokio::time::timeout;
 
 use crate::cli::restore::chosen::{Fetched, KeyFile, Selection};
+use crate::cli::restore::later;
+
+/// How long backups may take to respond, since the operator may have given them up.
+const LATER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Backups that have entries which the node lacks.
 pub(super) struct Newer {
@@ -86,9 +92,33 @@ impl Newer {
     }
 
     /// Replaces the node's store, and makes it a single-node cluster.
-    pub(super) async fn replace(self, node: Survivor) -> anyhow::Result<()> {
+    pub(super) async fn replace(self, node: Survivor, later: Later) -> anyhow::Result<CarriedOver> {
         let Fetched { saved, files, key, .. } = self.fetched;
         let files = FileSource::of_restore(self.address, &files, key.as_ref())?;
-        host::run_blocking(move || node.continue_from(&saved, &files)).await?
+        host::run_blocking(move || node.continue_from(&saved, &files, &later)).await?
     }
+}
+
+/// The backups that the recovered state may lack: those that were given up, have another history, or follow a named file.
+pub(super) async fn find_later(node: &Survivor, named: Option<&str>, key: KeyFile<'_>) -> Later {
+    let find = async {
+        let scheduled = node.destination()?;
+        let cluster = match &scheduled {
+            Some(scheduled) => scheduled.cluster.clone(),
+            None => node.lineage().and_then(|it| roost_backups::Record::default().cluster(&it)),
+        };
+        let (location, cluster) = match (named, scheduled) {
+            (Some(address), _) => {
+                let chosen = Selection::find(address, cluster.as_deref(), None).await?;
+                (chosen.location, Name::parse(&chosen.backup).map(|it| it.cluster().to_owned()))
+            }
+            (None, Some(scheduled)) => (Location::parse(&scheduled.to)?, cluster),
+            (None, None) => return Ok(Later::default()),
+        };
+        let Some(cluster) = cluster else { return Ok(Later::default()) };
+        let found = later::find(&location, (&cluster, None), key).await?;
+        anyhow::Ok(Later { is_optional: true, ..found })
+    };
+    let found = timeout(LATER_TIMEOUT, find).await.context("the backups do not respond");
+    found.flatten().inspect_err(|why| later::warn(&format!("{why:#}"))).unwrap_or_default()
 }

@@ -5,7 +5,7 @@ pub(in crate::cli) fn lines(has_paused: bool) -> Vec<&'static str> {
     let mut lines = vec![
         "",
         "Checklist. Whatever happened after this state is undone. Clients are told to sync again, and no conversation ID is reused.",
-        "  1. Before users connect, repeat the later sign-outs, suspensions, removals, user deletions and revocations.",
+        "  1. Before users connect, repeat the later user deletions, and the sign-outs, suspensions, removals and revocations that no backup has.",
         "  2. Empty the other old nodes' data directories before anyone starts them.",
         "  3. Give backends a new feed cursor. They must drop later `seq` values, which are used again.",
         "  4. Add nodes with `roost node invite`, and check the backups with `roost status`.",

@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 
 use anyhow::{Context as _, Error, anyhow};
-use roost_config::auth::Verifier;
+use roost_config::auth::{Rights, Verifier};
 use roost_config::keys::{ClusterKeys, KeyError};
 use roost_config::{ExtraSettings, NodeConfig, PlainHttp, open_files};
 use roost_node::{check_founding, check_identity};
@@ -42,6 +42,7 @@ pub(super) fn check(config: &NodeConfig, extra: &ExtraSettings) -> anyhow::Resul
     settings.extend(config.token_secrets.iter().map(|file| ("token_secrets", path(file))));
     settings.extend(config.token_jwks.iter().map(|set| ("token_jwks", set.clone())));
     settings.extend(config.token_issuers.iter().map(|issuer| ("token_issuers", issuer.clone())));
+    settings.extend(config.token_audiences.iter().map(|it| ("token_audiences", it.clone())));
     if !config.token_jwks.is_empty() {
         let rights = format!("{:?}", config.token_provider_rights).to_lowercase();
         settings.push(("token_provider_rights", rights));
@@ -69,10 +70,26 @@ pub(super) fn check(config: &NodeConfig, extra: &ExtraSettings) -> anyhow::Resul
     for (setting, value) in settings {
         say!("  {setting:<20} {value}");
     }
-    if let Some(warning) = config.unchecked_issuer() {
-        note!("warning: {warning}. {}", roost_service::warnings::SET_ISSUERS);
-    }
+    note_tokens(config);
     Ok(())
+}
+
+/// Says what the tokens of other issuers can do, and what they need.
+fn note_tokens(config: &NodeConfig) {
+    let has_own_keys = !config.token_public_keys.is_empty() || !config.token_secrets.is_empty();
+    if has_own_keys || !config.token_jwks.is_empty() {
+        note!("note: a token whose `iat` is more than 10 seconds in the future is refused");
+    }
+    if has_own_keys && config.token_rights == Rights::Admin {
+        note!(
+            "note: your application's tokens with \"admin\": true administer the cluster; token_rights = \"backend\" prevents that"
+        );
+    }
+    if !config.token_jwks.is_empty() {
+        note!(
+            "note: a token of token_jwks gets a user whom somebody else has signed in as only after `roost sign-in release`"
+        );
+    }
 }
 
 /// Refuses a `max_connections` for which the process cannot open enough files.

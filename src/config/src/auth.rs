@@ -6,7 +6,7 @@
 //! algorithm that its header names: a public key never serves as a secret, and `none` is no
 //! algorithm at all. A token that names a key (`kid`) is checked by that key alone.
 //!
-//! Claims: `sub` (the user) and `exp` are required; `nbf` is honoured; `device` binds the token to
+//! Claims: `sub` (the user) and `exp` are required; `nbf` is honoured, and `iat` must not be in the future; `device` binds the token to
 //! one device; `backend: true` and `admin: true` give it [`Rights`], which [`Scopes`] limit; a token for another audience
 //! (`aud` without `roost` or a configured one) is refused, and one that wants something understood that
 //! is not (`crit`). A provider's token must name an accepted issuer (`iss`), if any is configured. Clocks may differ by [`LEEWAY_MS`].
@@ -20,6 +20,7 @@ mod error;
 mod id_token;
 mod node;
 mod others;
+mod provenance;
 mod providers;
 mod scopes;
 mod signing;
@@ -40,17 +41,18 @@ use zeroize::Zeroizing;
 
 use self::checked::{Checked, Fingerprint, VerifiedToken};
 use self::claims::{Claims, Seconds};
-use self::credential::{Holder, KeyHash};
+use self::credential::Holder;
 use self::others::{Others, Owner};
 use self::providers::ProviderRules;
 use self::signing::public_key;
 use crate as config;
 
 pub use self::claims::{Rights, SignInMethod};
-pub use self::credential::{Credential, Issuer};
+pub use self::credential::{Credential, Issuer, KeyHash};
 pub use self::error::{AuthError, KeyError};
 pub use self::id_token::{ExpectedIdToken, verify_id_token};
 pub use self::node::Auth;
+pub use self::provenance::Provenance;
 pub use self::scopes::{Scope, Scopes};
 pub use self::signing::{Grant, SigningKey};
 
@@ -311,15 +313,24 @@ impl Verifier {
         let cached = self.checked.get(&fingerprint).filter(|proven| self.accepts(proven.key));
         let is_new = cached.is_none();
         let proven = cached.map_or_else(|| self.check(token).map(Arc::new), Ok)?;
-        let identity = identity(&proven.claims, proven.rights, now_ms)?;
+        let mut identity = identity(&proven.claims, proven.rights, now_ms)?;
+        // No sign-out would end such a token. The command line must reach a node to learn that a clock is wrong, so the
+        // cluster's own tokens count as older than every sign-out instead.
+        let is_ahead = identity.issued_at_ms > Some(now_ms.saturating_add(LEEWAY_MS));
+        if is_ahead && proven.holder != Holder::Cluster {
+            return Err(AuthError::IssuedInFuture);
+        }
+        identity.issued_at_ms.take_if(|_| is_ahead);
         let claims = &proven.claims;
         let scopes =
             Scopes::from_claims(claims.roost_scopes.as_ref(), claims.roost_conversation.as_ref())?;
         let own = identity.is_command_line().then(|| Issuer::of(&identity));
         let issuers = claims.roost_by.iter().copied().chain(own).collect();
         let signed_by_cluster_ms = (proven.holder == Holder::Cluster)
-            .then(|| claims.iat.and_then(Seconds::to_ms).unwrap_or(0));
+            .then(|| claims.iat.and_then(Seconds::to_ms).filter(|_| !is_ahead).unwrap_or(0));
         let sign_in = claims.roost_sign_in.filter(|_| proven.holder == Holder::Cluster);
+        let provider = (proven.holder == Holder::Provider)
+            .then(|| claims.iss.as_ref().and_then(|it| it.as_str()).unwrap_or_default().into());
         let mut keys = claims.roost_keys.clone();
         let is_derived = !keys.is_empty();
         if !keys.contains(&proven.key) {
@@ -338,6 +349,7 @@ impl Verifier {
             scopes,
             signed_by_cluster_ms,
             sign_in,
+            provider,
         })
     }
 

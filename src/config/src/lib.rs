@@ -228,15 +228,15 @@ pub struct Settings {
     /// unknown key; tokens signed with these keys are accepted
     #[arg(long, env = "ROOST_TOKEN_JWKS", value_name = "URL|FILE,…", value_delimiter = ',')]
     pub token_jwks: Option<Vec<String>>,
-    /// The accepted `iss` values of tokens signed with --token-jwks keys, compared exactly; set this whenever you
-    /// set --token-jwks [default: not checked]
+    /// The accepted `iss` values of tokens signed with --token-jwks keys, compared exactly; required with
+    /// --token-jwks
     #[arg(long, env = "ROOST_TOKEN_ISSUERS", value_name = "ISSUER,…", value_delimiter = ',')]
     pub token_issuers: Option<Vec<String>>,
-    /// The maximum rights of tokens signed with --token-jwks keys: user, backend or admin [default: user if
-    /// --token-issuers is set, otherwise the same as --token-rights]
+    /// The maximum rights of tokens signed with --token-jwks keys: user, backend or admin [default: user]
     #[arg(long, env = "ROOST_TOKEN_PROVIDER_RIGHTS", value_name = "RIGHTS", ignore_case = true)]
     pub token_provider_rights: Option<Rights>,
-    /// The accepted `aud` values of tokens besides roost, for identity providers that set one
+    /// The accepted `aud` values of tokens besides roost, such as your client ID at an identity provider; required with
+    /// --token-jwks
     #[arg(long, env = "ROOST_TOKEN_AUDIENCES", value_name = "NAME,…", value_delimiter = ',')]
     pub token_audiences: Option<Vec<String>>,
     /// The maximum rights of tokens signed with your application's keys: user, backend (the HTTP API except cluster
@@ -386,10 +386,6 @@ impl Settings {
         let domains = outside::domains(&words(self.acme_domains));
         let proxy = self.outbound_proxy.as_deref().map(plain).filter(|url| !url.is_empty());
         let proxy = proxy.map(outside::proxy).transpose();
-        let token_issuers = words(self.token_issuers);
-        let token_rights = self.token_rights.unwrap_or(Rights::Admin);
-        // Configurations from before there was an issuer setting keep their behaviour.
-        let provider_rights = if token_issuers.is_empty() { token_rights } else { Rights::User };
         let config = NodeConfig {
             data: self.data.unwrap_or_else(|| DEFAULT_DATA.into()),
             node_id: self.node_id.unwrap_or(1),
@@ -425,10 +421,10 @@ impl Settings {
             token_public_keys: self.token_public_keys.unwrap_or_default(),
             token_secrets: self.token_secrets.unwrap_or_default(),
             token_jwks: words(self.token_jwks),
-            token_issuers,
-            token_provider_rights: self.token_provider_rights.unwrap_or(provider_rights),
+            token_issuers: words(self.token_issuers),
+            token_provider_rights: self.token_provider_rights.unwrap_or(Rights::User),
             token_audiences: words(self.token_audiences),
-            token_rights,
+            token_rights: self.token_rights.unwrap_or(Rights::Admin),
             allowed_origins: origins.concat(),
             webhook_networks: networks.map_err(invalid("webhook-networks"))?,
             webhook_authorities: self.webhook_authorities.unwrap_or_default(),

@@ -81,7 +81,7 @@ pub struct NodeConfig {
     pub token_secrets: Vec<PathBuf>,
     /// Files and addresses with sets of keys (JWKS) whose tokens are accepted.
     pub token_jwks: Vec<String>,
-    /// The accepted `iss` values of tokens signed by those key sets; empty if it is not checked.
+    /// The accepted `iss` values of tokens signed by those key sets.
     pub token_issuers: Vec<String>,
     /// The maximum rights of tokens signed by those key sets.
     pub token_provider_rights: Rights,
@@ -126,26 +126,6 @@ impl NodeConfig {
         let certificate = self.tls_certificate.clone()?;
         let key = self.tls_key.clone().unwrap_or_else(|| certificate.clone());
         Some(TlsFiles { certificate, key })
-    }
-
-    /// A security warning, if a provider's tokens are accepted without checking the issuer.
-    pub fn unchecked_issuer(&self) -> Option<String> {
-        let rights = match self.token_provider_rights {
-            Rights::User => "",
-            Rights::Backend => {
-                ", and one with the claim `backend` or `admin` can read and write every user's messages"
-            }
-            Rights::Admin => {
-                ", and one with the claim `admin` can download every message and administer the cluster \
-                 (with `backend`: read and write every user's messages)"
-            }
-        };
-        (!self.token_jwks.is_empty() && self.token_issuers.is_empty()).then(|| {
-            format!(
-                "token_jwks is set without token_issuers: a token of any issuer or tenant that shares the \
-                 provider's keys can log in as any user that it names{rights}"
-            )
-        })
     }
 
     /// The hosts by which this node is reached, for its certificate.
@@ -194,6 +174,7 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
             "token-issuers: it applies only to the keys of token-jwks, which is not set".into(),
         );
     }
+    check_provider(config)?;
     if config.memory.0.is_some_and(|budget| budget < MIN_BUDGET) {
         return invalid(format!("memory: at least {}MiB are needed", MIN_BUDGET >> 20));
     }
@@ -224,4 +205,23 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
         return invalid(format!("max-disk: at least {MIN_DISK} are needed"));
     }
     Ok(())
+}
+
+/// A provider's keys also sign the tokens of its other tenants and applications.
+fn check_provider(config: &NodeConfig) -> Result<(), ConfigError> {
+    let mut missing = Vec::new();
+    if config.token_issuers.is_empty() {
+        missing.push("token_issuers to the provider's `iss` value");
+    }
+    if config.token_audiences.is_empty() {
+        missing.push("token_audiences to your application's client ID there");
+    }
+    if config.token_jwks.is_empty() || missing.is_empty() {
+        return Ok(());
+    }
+    Err(ConfigError::Invalid(format!(
+        "token-jwks: also set {}, or the tokens of other tenants and applications could log in. The provider's tokens \
+         have user rights: their claims `admin` and `backend` count only with token_provider_rights",
+        missing.join(" and ")
+    )))
 }

@@ -109,23 +109,23 @@ fn the_data_folders_own_file_is_read() {
 }
 
 #[test]
-fn providers_get_user_rights_once_an_issuer_is_set_and_a_warning_until_then() {
-    for (more, rights, warning) in [
-        ("", Rights::Admin, Some("download every message")),
-        ("token_issuers = [' ']", Rights::Admin, Some("download every message")),
-        ("token_rights = 'backend'", Rights::Backend, Some("every user's messages")),
-        ("token_rights = 'user'", Rights::User, Some("any issuer")),
-        ("token_issuers = ['a']", Rights::User, None),
-        ("token_issuers = ['a']\ntoken_rights = 'admin'", Rights::User, None),
-        ("token_issuers = ['a']\ntoken_provider_rights = 'admin'", Rights::Admin, None),
+fn a_provider_needs_issuers_and_audiences_and_gets_user_rights() {
+    let resolve = |more: &str| file(&format!("token_jwks = ['/keys']\n{more}")).unwrap().resolve();
+    for (more, missing) in [
+        ("", "`iss` value and token_audiences"),
+        ("token_issuers = [' ']\ntoken_audiences = ['b']", "set token_issuers"),
+        ("token_issuers = ['a']", "set token_audiences"),
     ] {
-        let config = file(&format!("token_jwks = ['/keys']\n{more}")).unwrap().resolve().unwrap();
-        assert_eq!(config.token_provider_rights, rights, "{more}");
-        let text = config.unchecked_issuer();
-        assert_eq!(text.is_some(), warning.is_some(), "{more}");
-        assert!(text.unwrap_or_default().contains(warning.unwrap_or_default()), "{more}");
+        let refusal = resolve(more).unwrap_err().to_string();
+        assert!(refusal.contains(missing), "{refusal}");
     }
-    assert_eq!(Settings::default().resolve().unwrap().unchecked_issuer(), None);
+    for (more, rights) in [
+        ("token_rights = 'admin'", Rights::User),
+        ("token_provider_rights = 'admin'", Rights::Admin),
+    ] {
+        let config = resolve(&format!("token_issuers = ['a']\ntoken_audiences = ['b']\n{more}"));
+        assert_eq!(config.unwrap().token_provider_rights, rights, "{more}");
+    }
 }
 
 #[test]

@@ -35,6 +35,7 @@ mod repair_history;
 mod restore_files;
 mod chain;
 mod until;
+mod later;
 mod restore;
 mod survivor;
 mod slow_disk;
@@ -70,6 +71,7 @@ use self::options::{cluster_options, peer_tls};
 use self::storage::open_storage;
 
 pub use bootstrap::check as check_founding;
+pub use later::{CarriedOver, Later};
 pub use leftovers::remove as remove_leftovers;
 pub use phase::{Phase, record_exit};
 pub use quarantine::release as release_quarantine;

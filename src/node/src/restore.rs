@@ -28,6 +28,7 @@ use roost_storage::store::{Counts, Store};
 use roost_storage::version;
 
 use super::chain::{self, Checked};
+use super::later::{CarriedOver, Later};
 use super::restore_files::{
     Pass, PutObject, RestoredFiles, SavedParts, Scope, check_space, restore_files,
 };
@@ -64,6 +65,9 @@ pub struct Restored {
     pub files: u64,
     /// The files with missing parts.
     pub missing_files: BTreeSet<FileId>,
+    /// What was taken from later backups.
+    #[doc(hidden)]
+    pub carried_over: CarriedOver,
 }
 
 /// Checks that a data directory is unused.
@@ -127,8 +131,13 @@ pub fn restore_to_bucket(
     part: SavedParts<'_>,
     bucket: Option<(&str, PutObject<'_>)>,
 ) -> anyhow::Result<Restored> {
-    restore_with(config, (saved, None), Pass { saved: part, bucket, scope: Scope::All })
-        .map(|(restored, _)| restored)
+    restore_with(
+        config,
+        (saved, None),
+        &Later::default(),
+        Pass { saved: part, bucket, scope: Scope::All },
+    )
+    .map(|(restored, _)| restored)
 }
 
 /// Restores up to an entry, if one is given. Moved files are only read, since they need not fit on any disk.
@@ -142,7 +151,7 @@ pub fn restore_for_check(
     part: SavedParts<'_>,
 ) -> anyhow::Result<Restored> {
     let pass = Pass { saved: part, bucket: Some(("", &|_, _, _| Ok(()))), scope: Scope::All };
-    restore_with(config, saved, pass).map(|(restored, _)| restored)
+    restore_with(config, saved, &Later::default(), pass).map(|(restored, _)| restored)
 }
 
 /// Restores the messages up to an entry, if one is given, and records where the files will come from. Those that had moved get a new folder at `files_to`,
@@ -154,6 +163,7 @@ pub fn restore_for_check(
 pub fn restore_messages(
     config: &NodeConfig,
     saved: (&Saved, Option<u64>),
+    later: &Later,
     (part, deferred_source): (SavedParts<'_>, &FileSource),
     files_to: Option<&str>,
 ) -> anyhow::Result<(Restored, Option<Destination>)> {
@@ -161,6 +171,7 @@ pub fn restore_messages(
     restore_with(
         config,
         saved,
+        later,
         Pass {
             saved: part,
             bucket: files_to.zip(Some(unused)),
@@ -172,6 +183,7 @@ pub fn restore_messages(
 fn restore_with(
     config: &NodeConfig,
     (saved, last_entry): (&Saved, Option<u64>),
+    later: &Later,
     pass: Pass<'_>,
 ) -> anyhow::Result<(Restored, Option<Destination>)> {
     let checked = chain::check(saved, last_entry)?;
@@ -183,7 +195,7 @@ fn restore_with(
     // Check again under the lock, since a failure removes the shard.
     check_empty(data)?;
     let had_files = data.join(parts::FOLDER).exists();
-    build(config, &disk, &checked, pass).inspect_err(|_| {
+    build(config, &disk, (&checked, later), pass).inspect_err(|_| {
         // Whatever cannot be removed is refused by the next attempt, with the reason.
         let _ = remove_folder(&data.join(shard_folder()));
         let _ = fs::remove_dir(data.join(shard_folder()).with_file_name(""));
@@ -199,11 +211,12 @@ fn restore_with(
 fn build(
     config: &NodeConfig,
     disk: &Arc<dyn Disk>,
-    checked: &Checked<'_>,
+    (checked, later): (&Checked<'_>, &Later),
     source: Pass<'_>,
 ) -> anyhow::Result<(Restored, Option<Destination>)> {
     let store = open_store(config, disk, config.engine.unwrap_or_default(), None)?;
     let (last, counts) = checked.load(&store, &config.data)?;
+    let (mut commands, carried_over) = later.commands(config, &store)?;
     if source.bucket.is_none() {
         // `room` is the disk space: `used` bytes of a limit of `most`.
         check_space(&store, DiskLimits::from(config).room())?;
@@ -211,11 +224,10 @@ fn build(
     let RestoredFiles { count: mut files, missing: mut missing_files, destination } =
         restore_files(&store, &Parts::open(disk.clone())?, source)?;
     // A backup may lack parts of an upload that was in progress. The client restarts it.
-    let mut cancelled = Vec::new();
     for id in missing_files.clone() {
         let unfinished = store.view(|view| view.file(id))?.filter(|it| !it.is_complete());
         if let Some(owner) = unfinished.and_then(|record| record.owner) {
-            cancelled.push(Command::CancelFile { owner, id });
+            commands.push(Command::CancelFile { owner, id });
             missing_files.remove(&id);
             files -= 1;
         }
@@ -235,10 +247,17 @@ fn build(
         replica: false,
     };
     let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
-    begin_history_with(config.node_id, member, &log, &store, cancelled, destination.clone())?;
+    begin_history_with(config.node_id, member, &log, &store, commands, destination.clone())?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
     Ok((
-        Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files },
+        Restored {
+            last,
+            counts,
+            token_keys: valid_token_keys(&store)?,
+            files,
+            missing_files,
+            carried_over,
+        },
         destination,
     ))
 }

@@ -22,6 +22,7 @@ use roost_storage::model::LogPosition;
 use roost_storage::store::{Lineage, Store};
 use serde::de::DeserializeOwned;
 
+use super::later::{CarriedOver, Later};
 use super::repair_history::{self, Incident, Repairs};
 use super::restore::first_commands;
 use super::{
@@ -143,16 +144,25 @@ impl Survivor {
         }
     }
 
-    /// Makes it a single-node cluster with its own state. Idempotent.
-    pub fn stand_alone(self) -> anyhow::Result<()> {
+    /// Makes it a single-node cluster with its own state, without the accesses that have ended `later`. Idempotent.
+    pub fn stand_alone(self, later: &Later) -> anyhow::Result<CarriedOver> {
         let Ok((log, store)) = &self.state else { bail!("its store cannot be used") };
-        self.begin_alone(log, store)
+        if later.beyond(store).next().is_some() {
+            recovery::drain_log(log, store)?;
+        }
+        self.begin_alone((log, store), later)
     }
 
-    fn begin_alone(&self, log: &Log, store: &Store) -> anyhow::Result<()> {
+    fn begin_alone(
+        &self,
+        (log, store): (&Log, &Store),
+        later: &Later,
+    ) -> anyhow::Result<CarriedOver> {
+        let (commands, carried_over) = later.commands(&self.config, store)?;
         let survey = recovery::survey(self.id(), log, store)?;
         self.record_lost(&survey.others)?;
-        Ok(recovery::stand_alone(log, &survey.beginning_with(first_commands()))?)
+        recovery::stand_alone(log, &survey.beginning_with([first_commands(), commands].concat()))?;
+        Ok(carried_over)
     }
 
     fn record_lost(&self, others: &BTreeMap<NodeId, MemberNode>) -> anyhow::Result<()> {
@@ -161,7 +171,12 @@ impl Survivor {
 
     /// Replaces the store with backups, continues with what the log has beyond them, and makes it a single-node cluster.
     /// The node fetches the uploaded files that it lacks from `files`. This blocks.
-    pub fn continue_from(mut self, saved: &Saved, files: &FileSource) -> anyhow::Result<()> {
+    pub fn continue_from(
+        mut self,
+        saved: &Saved,
+        files: &FileSource,
+        later: &Later,
+    ) -> anyhow::Result<CarriedOver> {
         // The old store may have to give up its space, so everything is read once before.
         let checked = chain::check(saved, None)?;
         check_backup(&saved.file)?;
@@ -193,9 +208,9 @@ impl Survivor {
                 && members.contains_key(&self.id())
                 && recovery::take_over(self.id(), log, end, None).is_ok()
         });
-        if let Some(log) = log {
+        let carried_over = if let Some(log) = log {
             recovery::drain_log(&log, &store)?;
-            self.begin_alone(&log, &store)?;
+            self.begin_alone((&log, &store), later)?
         } else {
             quarantine::move_to_quarantine(&data, &["log"], &incident)?;
             // It may have been removed, or have joined, after the time of one of the two.
@@ -205,10 +220,14 @@ impl Survivor {
             let retired = retired.filter(|node| *node != self.id());
             let mut first = first_commands();
             first.extend(retired.map(|node| Command::RetireNode { node }));
+            let (commands, carried_over) = later.commands(&self.config, &store)?;
+            first.extend(commands);
             recovery::restored(self.id(), own, (&open_log(&self.disk)?, &store), first)?;
-        }
+            carried_over
+        };
         self.disk.remove(Path::new(MARKER))?;
-        Ok(self.disk.sync_dir(Path::new(""))?)
+        self.disk.sync_dir(Path::new(""))?;
+        Ok(carried_over)
     }
 
     fn own_member(&self) -> anyhow::Result<MemberNode> {

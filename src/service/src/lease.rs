@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use crate::errors::error;
 use crate::settings::{active, stored};
 use crate::signing::SigningKey;
-use crate::{Service, files};
+use crate::{Service, files, providers};
 
 /// How often an access that waits checks its lease.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,6 +32,8 @@ pub struct Lease {
     valid_at: AtomicU64,
     /// For a connection, its user's replicated count of revocations at that time.
     revocations: AtomicU64,
+    /// Whether it counts as valid while the store cannot tell.
+    pub(crate) survives_fault: bool,
 }
 
 impl Deref for Lease {
@@ -44,7 +46,13 @@ impl Deref for Lease {
 
 impl Lease {
     pub(crate) fn new(credential: Credential) -> Self {
-        Self { credential, url: None, valid_at: UNCHECKED.into(), revocations: 0.into() }
+        Self {
+            credential,
+            url: None,
+            valid_at: UNCHECKED.into(),
+            revocations: 0.into(),
+            survives_fault: false,
+        }
     }
 
     pub(crate) fn of_url(
@@ -71,7 +79,8 @@ impl Lease {
         match self.check_as(service, None) {
             // See `Service::authenticate_read`.
             Err(why)
-                if why.code != ErrorCode::Unauthorized
+                if self.survives_fault
+                    && why.code != ErrorCode::Unauthorized
                     && self.valid_at.load(Ordering::Relaxed) == UNCHECKED =>
             {
                 Ok(())
@@ -80,7 +89,7 @@ impl Lease {
         }
     }
 
-    /// [`Self::check_not_revoked`], which also fails if this node cannot tell.
+    /// [`Self::check_not_revoked`], which always fails if this node cannot tell.
     pub fn check_for_change(&self, service: &Service) -> Result<(), ErrorBody> {
         self.check_as(service, None)
     }
@@ -145,6 +154,9 @@ impl Lease {
     ) -> Result<(), ErrorBody> {
         let loaded = active::load(service);
         if !service.auth.verifier.accepts_keys_of(self) {
+            if self.is_derived() && !service.providers.has_all_sets() {
+                return Err(providers::keys_unavailable());
+            }
             return Err(error(ErrorCode::Unauthorized, "the token's key is no longer accepted"));
         }
         // Also by the last settings that could be read: a revocation is never undone.

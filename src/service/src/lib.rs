@@ -31,6 +31,7 @@ mod convert;
 mod proof;
 mod lease;
 mod revocations;
+pub mod carry_over;
 pub mod requests;
 pub mod reads;
 pub mod hub;

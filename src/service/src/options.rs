@@ -37,8 +37,6 @@ pub struct EdgeOptions {
     pub plain_http: PlainHttp,
     /// Files and URLs of the JWK sets whose tokens are accepted.
     pub token_jwks: Vec<String>,
-    /// The warning to show if those tokens' issuer is not checked.
-    pub unchecked_issuer: Option<String>,
     /// The HTTP proxy for requests to outside services.
     pub outbound_proxy: Option<Url>,
     /// The key folder, which may have the cluster's authority.
@@ -114,7 +112,6 @@ impl EdgeOptions {
             acme_directory: String::new(),
             plain_http: PlainHttp::Anywhere,
             token_jwks: Vec::new(),
-            unchecked_issuer: None,
             outbound_proxy: None,
             keys: None,
             allowed_origins: Vec::new(),
@@ -166,7 +163,6 @@ impl From<&NodeConfig> for EdgeOptions {
             acme_directory: config.acme_directory.clone(),
             plain_http: config.plain_http,
             token_jwks: config.token_jwks.clone(),
-            unchecked_issuer: config.unchecked_issuer(),
             outbound_proxy: config.outbound_proxy.clone(),
             keys: Some(config.keys_folder()),
             allowed_origins: config.allowed_origins.clone(),

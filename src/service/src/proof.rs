@@ -123,33 +123,40 @@ impl Service {
         token: &str,
         needed: Rights,
     ) -> Result<Authenticated, ErrorBody> {
-        let caller = self.authenticate_read(token, needed).await?;
+        let caller = self.authenticate_read(token, needed, false).await?;
         caller.check_for_change(self)?;
         Ok(caller)
     }
 
-    /// [`Self::authenticate`] for a request that changes nothing. While the store cannot be read, it also admits a token that
-    /// may be revoked: an operator then needs the node's status, and no stored data can be read.
+    /// [`Self::authenticate`] for a request that changes nothing. While the store cannot be read, an operator needs the node's
+    /// status: it then admits the command line, which no stored sign-out ends, and for a request that `is_status` any token.
     pub async fn authenticate_read(
         &self,
         token: &str,
         needed: Rights,
+        is_status: bool,
     ) -> Result<Authenticated, ErrorBody> {
         if needed < Rights::Admin {
             self.await_start().await;
         }
-        let lease = Lease::new(providers::verify(self, token).await?);
+        let mut lease = Lease::new(providers::verify(self, token).await?);
+        lease.survives_fault = is_status || lease.is_command_line();
         require(&lease, needed)?;
         if needed < Rights::Admin {
             self.check_fit()?;
         }
-        if lease.check_not_revoked(self).is_err() {
+        if let Err(why) = lease.check_not_revoked(self) {
+            if why.code != ErrorCode::Unauthorized {
+                // This waits out a short rebuild of the store.
+                Box::pin(self.reads.view(|_| Ok(()))).await?;
+            }
             // A suspension may have ended, or a deleted user's name may be in use again.
             if !Box::pin(providers::catch_up(self)).await {
                 return Err(providers::not_caught_up());
             }
             lease.check_not_revoked(self)?;
         }
+        self.admit_account(&lease, token).await?;
         Ok(Authenticated(Arc::new(lease)))
     }
 }

@@ -166,7 +166,9 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Credential,
     let knows_time = service.cluster.knows_time();
     let why = match verify_now(service, token) {
         Ok(credential) => return Ok(credential),
-        Err(AuthError::Expired | AuthError::NotYetValid) if !knows_time => {
+        Err(AuthError::Expired | AuthError::NotYetValid | AuthError::IssuedInFuture)
+            if !knows_time =>
+        {
             return Err(cannot_check("this node does not know the cluster's time yet"));
         }
         Err(why) => why,
@@ -186,7 +188,7 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Credential,
         || join_all(sources.iter().map(Source::refresh)).await.iter().all(|it| *it);
     verify_now(service, token).map_err(|why| {
         if !has_provider_keys && needs_provider(why) {
-            cannot_check("this node cannot fetch the identity provider's keys")
+            keys_unavailable()
         } else if !has_node_keys && needs_node(why) {
             cannot_check("this node does not know its key, and has not caught up with a leader")
         } else {
@@ -216,6 +218,11 @@ pub(crate) async fn catch_up(service: &Service) -> bool {
 /// The error for a token that only this node's possibly stale state refuses.
 pub(crate) fn not_caught_up() -> ErrorBody {
     cannot_check("this node has not caught up with a leader")
+}
+
+/// The error for a token that a provider's key could make valid.
+pub(crate) fn keys_unavailable() -> ErrorBody {
+    cannot_check("this node cannot fetch the identity provider's keys")
 }
 
 /// The retryable error for a token that may be valid.

@@ -1,10 +1,10 @@
-//! Revokes what has leaked, and what a leaked token has issued: user tokens, file URLs and logout keys.
+//! Revokes what has leaked, and what a leaked token has issued: tokens, invitations, push registrations, file URLs and logout keys.
 
 use std::collections::BTreeMap;
 
 use roost_api::access::Revocation;
 use roost_api::users::MAX_TOKEN_TTL_S;
-use roost_config::auth::{COMMAND_LINE, Credential, Issuer, Rights};
+use roost_config::auth::{COMMAND_LINE, Credential, Issuer, Provenance, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::SettingId;
 use roost_storage::store::MetadataKey;
@@ -19,7 +19,7 @@ use crate::settings::change::change;
 use crate::settings::keep;
 use crate::{Admin, Service, devices, files};
 
-/// How long a revoked name is kept: a day longer than anything that it can have issued.
+/// How long a revoked name is kept: a day longer than any token that it can have issued.
 const KEPT_MS: u64 = (MAX_TOKEN_TTL_S + 86_400) * 1_000;
 
 /// The cluster's setting. Times are in milliseconds since the Unix epoch.
@@ -30,6 +30,28 @@ pub(crate) struct Revocations {
     user_tokens_ms: Option<u64>,
     /// By the hash of a name: what its tokens from up to this time have issued is revoked.
     issuers: BTreeMap<u64, u64>,
+    /// Names that were revoked up to this time have left the full list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    forgotten_ms: Option<u64>,
+}
+
+/// The origin of something that has no expiry within [`KEPT_MS`]. It is stored and signed, so its encoding must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Issued {
+    pub(crate) by: Provenance,
+    /// In milliseconds since the Unix epoch.
+    pub(crate) at_ms: u64,
+}
+
+impl Issued {
+    pub(crate) fn by(token: &Credential, now_ms: u64) -> Self {
+        Self { by: token.provenance(now_ms), at_ms: now_ms }
+    }
+
+    /// Whether none of its tokens was revoked, and none of their keys retired.
+    pub(crate) fn is_valid(&self, service: &Service, revocations: &Revocations) -> bool {
+        !revocations.ends(self) && service.auth.verifier.accepts_all(&self.by.keys)
+    }
 }
 
 impl Revocations {
@@ -44,6 +66,32 @@ impl Revocations {
         match credential.issuers().iter().any(|it| it.issued_at_ms < self.valid_from_ms(it)) {
             true => Err(error(ErrorCode::Unauthorized, "the token or its issuer was revoked")),
             false => Ok(()),
+        }
+    }
+
+    /// Whether one of its issuers was revoked, or may have been.
+    pub(crate) fn ends(&self, issued: &Issued) -> bool {
+        let is_untraceable = Some(issued.at_ms) <= self.forgotten_ms;
+        issued
+            .by
+            .issuers
+            .iter()
+            .any(|it| is_untraceable || it.issued_at_ms < self.valid_from_ms(it))
+    }
+
+    /// Whether any name was ever revoked.
+    pub(crate) fn has_names(&self) -> bool {
+        !self.issuers.is_empty()
+    }
+
+    /// Adds the revocations of a later history.
+    pub(crate) fn merge(&mut self, later: &Self) {
+        self.user_tokens_ms = self.user_tokens_ms.max(later.user_tokens_ms);
+        self.forget_up_to(later.forgotten_ms.unwrap_or(0));
+        self.forgotten_ms = self.forgotten_ms.max(later.forgotten_ms);
+        for (name, later_ms) in &later.issuers {
+            let to_ms = self.issuers.entry(*name).or_default();
+            *to_ms = (*later_ms).max(*to_ms);
         }
     }
 
@@ -66,16 +114,21 @@ impl Revocations {
         (issuer.name_hash, self.valid_from_ms(issuer).min(issuer.issued_at_ms)).into()
     }
 
-    /// Forgets the names whose offspring is all revoked or expired. The command line's own tokens can last for years.
+    /// Forgets the names whose tokens are all revoked or expired. The command line's own tokens can last for years.
     fn forget_up_to(&mut self, at_ms: u64) {
         let command_line = Issuer::hash_name(COMMAND_LINE);
+        let before = self.issuers.len();
         self.issuers.retain(|name, to_ms| *name == command_line || *to_ms > at_ms);
+        if self.issuers.len() < before {
+            self.forgotten_ms = self.forgotten_ms.max(Some(at_ms));
+        }
     }
 
     fn add(&mut self, name: &str, at_ms: u64) -> Result<(), ErrorBody> {
-        self.forget_up_to(at_ms.saturating_sub(KEPT_MS));
-        if self.issuers.len() >= MAX_REVOKED_NAMES {
-            self.forget_up_to(self.user_tokens_ms.unwrap_or(0));
+        for covered_ms in [at_ms.saturating_sub(KEPT_MS), self.user_tokens_ms.unwrap_or(0)] {
+            if self.issuers.len() >= MAX_REVOKED_NAMES {
+                self.forget_up_to(covered_ms);
+            }
         }
         let hash = Issuer::hash_name(name);
         let is_new = name != COMMAND_LINE && !self.issuers.contains_key(&hash);
@@ -93,7 +146,7 @@ impl Revocations {
 }
 
 impl Service {
-    /// Revokes a name's tokens, and the user tokens, sign-in links, consoles and file URLs that were obtained with them.
+    /// Revokes a name's tokens, and all that was obtained with them.
     pub async fn revoke_name(&self, by: &Admin, name: &str) -> Result<Revocation, ErrorBody> {
         let user = user_id(name)?;
         let at_ms = self.begin_revocation().await?;
@@ -182,6 +235,21 @@ mod tests {
             all.add("new", at_ms).unwrap();
             assert_eq!(all.issuers.len(), 3, "the command line, the repeated name and the new one");
         }
+    }
+
+    #[test]
+    fn what_a_revoked_name_has_issued_stays_ended_after_the_list_has_forgotten_it() {
+        let issued = |name: &str, at_ms| {
+            let issuers = vec![(Issuer::hash_name(name), 1).into()];
+            Issued { by: Provenance { keys: Vec::new(), issuers }, at_ms }
+        };
+        let (mut all, later_ms) = (Revocations::default(), NOW_MS + 2 * KEPT_MS);
+        all.add("shop", NOW_MS).unwrap();
+        all.add("0", later_ms).unwrap();
+        assert!(all.ends(&issued("shop", NOW_MS)) && !all.ends(&issued("other", NOW_MS)));
+        (1..MAX_REVOKED_NAMES).for_each(|name| all.add(&name.to_string(), later_ms).unwrap());
+        assert!(!all.issuers.contains_key(&Issuer::hash_name("shop")));
+        assert!(all.ends(&issued("shop", NOW_MS)) && !all.ends(&issued("other", later_ms)));
     }
 
     #[test]

@@ -8,6 +8,7 @@ use roost_cluster::{NodeId, host};
 use roost_config::auth::SigningKey;
 use roost_config::keys;
 use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::command::Command;
 use roost_storage::limits::MAX_NOTE_BYTES;
 use roost_storage::model::SettingId;
 use roost_storage::store::{MetadataKey, Store};
@@ -16,7 +17,7 @@ use roost_storage::{Fault, Gather as _};
 use crate::Service;
 use crate::errors::{bad_request, error};
 use crate::settings::change::{Write, encode, swap, update};
-use crate::settings::{active, decode, keep, stored};
+use crate::settings::{active, decode, keep, metadata_command, stored};
 
 /// The number of settings records ("pages") for keys. Each holds about forty, and they fill in order.
 const PAGES: usize = 16;
@@ -123,13 +124,36 @@ fn known(service: &Service) -> Result<Signers, ErrorBody> {
     pages.collect::<Result<_, _>>().map(Signers)
 }
 
-/// The names of the keys whose tokens a store accepts.
-pub fn valid_in(store: &Store) -> Result<Vec<String>, Fault> {
+/// Whether any key was retired, as far as this node knows.
+pub(crate) fn has_retired(service: &Service) -> Result<bool, ErrorBody> {
+    Ok(known(service)?.keys().values().any(Key::is_retired))
+}
+
+fn stored_in(store: &Store) -> Result<Signers, Fault> {
     let records = (0..PAGES)
         .map_while(|page| store.view(|view| view.metadata(&metadata_key(page))).transpose());
     let pages = records.map(|record| Ok(decode(Some(&record?)).unwrap_or_default()));
-    let keys = Signers(pages.collect::<Result<_, Fault>>()?).keys().into_iter();
+    pages.collect::<Result<_, Fault>>().map(Signers)
+}
+
+/// The names of the keys whose tokens a store accepts.
+pub fn valid_in(store: &Store) -> Result<Vec<String>, Fault> {
+    let keys = stored_in(store)?.keys().into_iter();
     Ok(keys.filter(|(_, key)| !key.is_retired()).map(|(kid, _)| kid).collect())
+}
+
+/// The commands that retire in a store the keys that are retired in a later one.
+pub(crate) fn carry_over(store: &Store, later: &Store) -> Result<Vec<Command>, Fault> {
+    let old = stored_in(store)?;
+    let mut new = old.clone();
+    for (kid, _) in stored_in(later)?.keys().iter().filter(|(_, key)| key.is_retired()) {
+        // Also one that is unknown here, since the key directory may have it. It fitted into the later pages.
+        let _ = new.publish(kid, "", 0);
+        new.entry(kid).into_iter().for_each(String::clear);
+    }
+    let changed = new.0.iter().enumerate().filter(|(index, it)| old.0.get(*index) != Some(it));
+    let command = |(index, page)| metadata_command(metadata_key(index), Some(page)).ok();
+    Ok(changed.filter_map(command).collect())
 }
 
 /// The write that makes a change of one key.

@@ -11,10 +11,6 @@ use super::Service;
 use crate::tls::Certificates;
 use crate::tls::validity::date;
 
-/// The remedy for a provider whose issuer is not checked.
-pub const SET_ISSUERS: &str = "Set token_issuers to the provider's `iss` value on every node; its tokens \
-     then have user rights unless token_provider_rights grants more";
-
 /// How long before its expiry a certificate gets a warning, as in `monitoring/alerts.yml`.
 const EXPIRY_NOTICE_MS: u64 = 14 * 86_400_000;
 
@@ -24,14 +20,6 @@ const CLUSTER_EXPIRY_NOTICE_MS: u64 = 365 * 86_400_000;
 /// This node's warnings.
 pub fn all(service: &Service) -> Vec<Warning> {
     let mut all = Vec::new();
-    if let Some(open) = &service.options.unchecked_issuer {
-        all.push(Warning::new("issuer_unchecked", open.clone(), SET_ISSUERS, false));
-    }
-    if let Some(message) = crate::sign_in::bypass_warning(service) {
-        let action =
-            "Register a separate client for the sign-in, or remove it from token_audiences";
-        all.push(Warning::new("sign_in_bypassed", message, action, false));
-    }
     let unfit = service.cluster.unfit();
     if unfit == Some(Unfit::DiskHung) {
         let folder = service.options.data.as_ref().map(|data| format!(" of {}", data.display()));

@@ -17,6 +17,7 @@ use roost_api::sign_in::{
 use roost_protocol::build;
 use roost_storage::model::UserId;
 
+use super::api::{Api, ApiError};
 use super::output::{name, note, pretty_json, say, styled_line, text, time};
 use super::target::Target;
 
@@ -30,6 +31,7 @@ Examples:
   roost user invite ann --name \"Ann Lee\"
   roost user invite --csv crew.csv > links.csv
   roost user invite ann --existing             after she has lost her phone
+  roost user invite --csv crew.csv --confirm ann --confirm ben
   roost user invite ann --cancel")]
 pub(crate) struct Invite {
     /// The user ID
@@ -41,11 +43,14 @@ pub(crate) struct Invite {
     /// A file of up to 1,000 people, whose first line names the columns `id` and `name`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["user", "name"], value_parser = roost_config::path_parser())]
     csv: Option<PathBuf>,
-    /// Allow users who exist; the link gives access to their messages
+    /// Confirm that a single person is the user who has this ID; the link gives access to that user's messages
     #[arg(long)]
     existing: bool,
+    /// The same for one user of a list; may be repeated
+    #[arg(long, value_name = "ID")]
+    confirm: Vec<UserId>,
     /// End the user's open invitations instead
-    #[arg(long, conflicts_with_all = ["name", "csv", "existing", "json"])]
+    #[arg(long, conflicts_with_all = ["name", "csv", "existing", "confirm", "json"])]
     cancel: bool,
     /// Print JSON, with each QR code as an SVG image
     #[arg(long)]
@@ -73,9 +78,17 @@ impl Invite {
             ),
             csv_base64: self.csv.as_ref().map(read).transpose()?,
             existing: self.existing,
+            confirmed: self.confirm.iter().map(UserId::to_string).collect(),
             qr: self.json
         });
-        let made: Invitations = api.submit(Method::POST, INVITATIONS_PATH, &request).await?;
+        let made = api.submit::<Invitations>(Method::POST, INVITATIONS_PATH, &request).await;
+        if self.csv.is_some()
+            && let Err(why) = &made
+            && matches!(why.downcast_ref(), Some(ApiError::Refused { code, .. }) if code == "already_exists")
+        {
+            print_existing(&api, request).await;
+        }
+        let made = made?;
         match (self.json, self.csv) {
             (true, _) => pretty_json(&made)?,
             (false, Some(_)) => print_list(&made.invitations)?,
@@ -83,6 +96,20 @@ impl Invite {
         }
         made.advice.iter().for_each(|line| note!("note: {}", text(line)));
         Ok(())
+    }
+}
+
+/// Names all existing users of a refused list, since the refusal has only the first few.
+async fn print_existing(api: &Api, mut request: NewInvitations) {
+    request.dry_run = true;
+    let checked = api.submit::<Invitations>(Method::POST, INVITATIONS_PATH, &request).await;
+    for it in checked.map(|it| it.existing).unwrap_or_default() {
+        note!(
+            "{} exists as {}, and the list says {}",
+            name(&it.user),
+            name(&it.name),
+            name(&it.new_name)
+        );
     }
 }
 
@@ -101,12 +128,21 @@ fn print_link(invitation: &Invitation) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Marks as text what a spreadsheet would take for a formula, by whichever separator it splits the line.
+fn cell(text: &str) -> String {
+    let (mut cell, mut may_begin_cell) = (String::new(), true);
+    for character in text.chars() {
+        if may_begin_cell && "=+-@＝＋－＠".contains(character) {
+            cell.push('\'');
+        }
+        cell.push(character);
+        let is_skipped = character == '"' || character.is_whitespace();
+        may_begin_cell = ",;|\t\r\n".contains(character) || may_begin_cell && is_skipped;
+    }
+    cell
+}
+
 fn print_list(invitations: &[Invitation]) -> anyhow::Result<()> {
-    // A spreadsheet would take these for formulas.
-    let cell = |text: &str| {
-        let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r']);
-        if is_formula { format!("'{text}") } else { text.to_owned() }
-    };
     // Without the byte-order mark, Excel assumes another encoding.
     let mark = if io::stdout().is_terminal() { "" } else { "\u{feff}" };
     let mut list = csv::Writer::from_writer(mark.as_bytes().to_vec());
@@ -121,4 +157,17 @@ fn print_list(invitations: &[Invitation]) -> anyhow::Result<()> {
     }
     String::from_utf8(list.into_inner()?)?.lines().for_each(styled_line);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_separator_lets_a_name_begin_a_formula() {
+        assert_eq!(cell("=1+1"), "'=1+1");
+        assert_eq!(cell("Eve;=1+1;@a,-b|+c"), "Eve;'=1+1;'@a,'-b|'+c");
+        assert_eq!(cell("Eve; \"=1\""), "Eve; \"'=1\"");
+        assert_eq!(cell("Lee; Ann-Marie ann+1@example.org"), "Lee; Ann-Marie ann+1@example.org");
+    }
 }

@@ -33,9 +33,9 @@ enum KeysCommand {
     /// Retire a token key: all nodes permanently refuse the tokens that it signed
     ///
     /// Each node signs with its own key; the key in the key directory is on every machine that has a copy. Anyone
-    /// with a token signed by the retired key needs a new one.
+    /// with a token signed by the retired key needs a new one, and all that such tokens have issued ends too.
     Retire {
-        /// The key ID (`kid` in tokens) [default: that of the key directory's token key]
+        /// The key ID (`kid` in tokens); GET /v1/token-keys lists all with their nodes [default: that of the key directory's token key]
         #[arg(allow_hyphen_values = true)]
         kid: Option<String>,
         #[command(flatten)]
@@ -95,7 +95,7 @@ async fn retire(kid: Option<String>, target: &Target) -> anyhow::Result<()> {
     let path = TOKEN_KEY_PATH.fill([&kid]);
     let deadline = Instant::now() + CALL_TIMEOUT;
     target.api()?.ask::<TokenKeyRetired>(0, Method::DELETE, &path, None, deadline).await?;
-    say!("tokens that {kid} signed are refused from now on");
+    say!("tokens that {kid} signed are refused from now on, with all that they issued");
     Ok(())
 }
 

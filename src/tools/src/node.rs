@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use reqwest::Method;
+use roost_api::authority::{TOKEN_KEYS_PATH, TokenKeys};
 use roost_api::cluster::{CLUSTER_PATH, NodeStatus};
 use roost_api::nodes::{
     DEMOTE_PATH, LEADER_PATH, LeaderMoved, NODE_PATH, NODES_PATH, NewLeader, NewNode, NodeAdded,
@@ -61,8 +62,12 @@ enum Action {
     },
     /// Print a single-use `roost join …` command for a new machine
     ///
-    /// Run this on any machine whose node is running. The invitation is valid only at that node.
+    /// Run this on any machine whose node is running. The invitation is valid only at that node, and ends when the token
+    /// that requested it is revoked, or its key retired.
     Invite {
+        /// End this node's open invitations instead
+        #[arg(long, conflicts_with = "lasts")]
+        cancel: bool,
         /// How long the invitation is valid
         #[arg(long, value_name = "TIME", default_value = "1h", value_parser = roost_config::duration::parse)]
         lasts: Duration,
@@ -154,7 +159,12 @@ impl Node {
                 say!("node {node} is now a replica");
                 Ok(())
             }
-            Action::Invite { lasts, target } => invite(None, false, lasts, &target).await,
+            Action::Invite { cancel: true, target, .. } => {
+                let count = target.folders.open_keys()?.cancel_invitations()?;
+                say!("open invitations of this node that have ended: {count}");
+                Ok(())
+            }
+            Action::Invite { lasts, target, .. } => invite(None, false, lasts, &target).await,
             Action::Replace { node, retire_keys, lasts, target } => {
                 invite(Some(node), retire_keys, lasts, &target).await
             }
@@ -236,7 +246,8 @@ async fn invite(
         Ok(any) if any.ip().is_unspecified() => own_address(any.port())?,
         _ => address,
     };
-    let secret = keys.invite(lasts, replaces)?.to_string();
+    let TokenKeys { provenance, .. } = target.api()?.fetch(Method::GET, TOKEN_KEYS_PATH).await?;
+    let secret = keys.invite_by(provenance, lasts, replaces)?.to_string();
     if retire_keys {
         keys.retire_keys_with(&secret)?;
     }

@@ -19,15 +19,15 @@ use super::target::Target;
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("what").required(true).multiple(true), after_help = "\
 Examples:
-  roost revoke shop                         a backend's tokens, and the user tokens and file URLs that they issued
-  roost revoke roost-cli                    tokens from `roost token --admin` without a name, and consoles
+  roost revoke shop                         a backend's tokens, with the user tokens, push registrations and file URLs
+  roost revoke roost-cli                    tokens from `roost token --admin` without a name, consoles and invitations
   roost revoke --user-tokens                when you cannot tell who issued what
   roost revoke --file-urls --logout-keys    after a backup has leaked")]
 pub struct Revoke {
     /// The name (`sub`) in the leaked token
     #[arg(group = "what")]
     name: Option<UserId>,
-    /// Revoke all user tokens that the cluster's keys have signed, and all file URLs
+    /// Revoke all user tokens that the cluster's keys have signed, with their push registrations, and all file URLs
     #[arg(long, group = "what")]
     user_tokens: bool,
     /// Revoke all file URLs, and replace their key

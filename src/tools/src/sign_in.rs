@@ -39,7 +39,8 @@ enum Action {
     },
     /// Give a user, with its messages, to the next account that signs in with its ID
     ///
-    /// The user is signed out on all devices. Use it when the provider has replaced a person's account, or an invited person gets one.
+    /// The user is signed out on all devices. Use it when the provider has replaced a person's account, or a person who has signed in
+    /// otherwise gets one. It also applies to the tokens of --token-jwks.
     Release {
         /// The user ID
         user: UserId,

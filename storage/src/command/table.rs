@@ -488,9 +488,9 @@ commands! { |tx|
         retry: Fingerprinted(versioned.fingerprint()),
         apply: edit::amend_version(tx, *versioned),
     }
-    /// Binds a provider's account to a user, or changes the user's invitations.
+    /// Binds a provider's account to a user, changes the user's invitations, or registers a push token with its access.
     SignIn { user: UserId, change: users::SignInChange } => {
-        version: SIGN_IN, reach: Users(0), adds: false, retry: Repeats,
+        version: SIGN_IN, values: change.version(), reach: Users(0), adds: false, retry: Repeats,
         apply: users::sign_in::change(tx, &user, change),
     }
 }

@@ -38,13 +38,13 @@ statuses! {
         Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation, UserLimits;
     ]
     ExportStatus::Omitted("devices and their queues, push tokens and WeChat links") => [
-        PushToken, PushTokenOwner, PushTokenTime, Badge, Link, AwaitedMedia, Stream, StreamBlock; Queue, Device
+        PushToken, PushTokenOwner, PushTokenTime, PushAccess, Badge, Link, AwaitedMedia, Stream, StreamBlock; Queue, Device
     ]
     ExportStatus::Omitted("webhooks and bots") => [
         BotReplies, WebhookOptions, WebhookDrops, WebhookBacklog;
     ]
     ExportStatus::Omitted("invitations") => [
-        Invitations;
+        Invitations, BindingsSince;
     ]
     ExportStatus::Omitted("reports") => [
         Report, LastReport, ReportByReporter, ReportBySubject;

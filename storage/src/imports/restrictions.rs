@@ -188,8 +188,14 @@ impl View<'_> {
     ) -> Result<Vec<(UserId, Vec<u8>)>, Fault> {
         let mut found = Vec::new();
         // In the order of their keys.
-        for kind in [Kind::Deletion, Kind::ReusedName, Kind::Access, Kind::FileQuota, Kind::Binding]
-        {
+        for kind in [
+            Kind::Deletion,
+            Kind::ReusedName,
+            Kind::Access,
+            Kind::FileQuota,
+            Kind::AdminAccess,
+            Kind::Binding,
+        ] {
             let mut prefix = key_for(kind, "", "");
             prefix.pop();
             for (key, _) in self.metadata_after(prefix, after, limit - found.len())? {

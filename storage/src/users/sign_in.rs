@@ -6,18 +6,18 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::delete::check_not_deleted;
-use crate::Fault;
 use crate::catalogue::Kind;
-use crate::command::{Rejection, Reply, maybe_copied};
+use crate::command::{Rejection, Reply, copied, maybe_copied};
 use crate::limits::MAX_NOTE_BYTES;
 use crate::members::query::MemberLookup as _;
-use crate::model::{ConversationId, UserId};
+use crate::model::{ConversationId, DeviceId, UserId};
 use crate::store::apply::check_size;
 use crate::store::keys::{all_of, key_for};
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
+use crate::{Fault, notifications, presence, version};
 
 /// A change of how a user signs in.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +34,38 @@ pub enum SignInChange {
         #[serde(deserialize_with = "maybe_copied")]
         new: Option<Bytes>,
     },
+    /// Sets a device's push token, with a record of the access that it depends on. The nodes interpret that record, which
+    /// lasts until the token is set again or removed.
+    Push {
+        device: DeviceId,
+        #[serde(deserialize_with = "copied")]
+        token: Bytes,
+        #[serde(deserialize_with = "copied")]
+        access: Bytes,
+    },
+}
+
+impl SignInChange {
+    /// The state machine version that this value needs.
+    pub(crate) fn version(&self) -> u32 {
+        match self {
+            Self::Push { .. } => version::SAFE_DEFAULTS,
+            _ => version::SIGN_IN,
+        }
+    }
+}
+
+fn bindings_since_key() -> Vec<u8> {
+    key_for(Kind::BindingsSince, "", "")
+}
+
+/// Records the time from which on every account that connects is bound, when that version is activated.
+pub(crate) fn begin_bindings(tx: &mut Tx<'_>, activated: u32) -> Result<(), Fault> {
+    if activated < version::SAFE_DEFAULTS || tx.ledger.state.since(version::SAFE_DEFAULTS) {
+        return Ok(());
+    }
+    let now_ms = tx.now_ms();
+    metadata::put_value(tx, bindings_since_key(), Some(&now_ms))
 }
 
 fn binding_key(user: &UserId) -> Vec<u8> {
@@ -53,8 +85,12 @@ pub(crate) fn change(
     user: &UserId,
     change: SignInChange,
 ) -> Result<Reply, Refusal> {
+    tx.ledger.state.require(change.version())?;
     check_not_deleted(tx, [user])?;
     match change {
+        SignInChange::Push { device, token, access } => {
+            return notifications::tokens::register(tx, (user, &device), token, access);
+        }
         SignInChange::Bind(account) => return bind(tx, user, account),
         SignInChange::Unbind => unbind(tx, user)?,
         SignInChange::Invitations { old, new } => {
@@ -119,6 +155,15 @@ impl View<'_> {
     /// The user that an account is bound to.
     pub fn bound_user(&self, account: u128) -> Result<Option<UserId>, Fault> {
         self.decoded("a bound user", &bound_user_key(account))
+    }
+
+    /// Whether a user was connected while accounts could still connect without a binding.
+    pub fn predates_bindings(&self, user: &UserId) -> Result<bool, Fault> {
+        let since_ms = self.decoded("the start of bindings", &bindings_since_key())?;
+        let seen_ms = self.decoded("when a user was seen", &presence::keys::last_seen(user))?;
+        let registered = self.devices(user)?.into_iter().map(|(_, it)| it.registered_at_ms);
+        let first_ms: Option<u64> = registered.chain(seen_ms).min();
+        Ok(first_ms.is_some_and(|first_ms| first_ms <= since_ms.unwrap_or(u64::MAX)))
     }
 
     /// A user's record of invitations.

@@ -177,3 +177,18 @@ fn a_revocation_makes_only_its_users_writes_stale() {
     }
     assert_eq!(node.store.settings_version(), Some(1));
 }
+
+#[test]
+fn only_users_who_connected_before_version_22_predate_bindings() {
+    let mut node = Node::new();
+    node.run(activate_version(version::SIGN_IN)).unwrap();
+    node.run_at(10, register("ann", "phone")).unwrap();
+    node.run_at(20, activate_version(version::SAFE_DEFAULTS)).unwrap();
+    node.run_at(30, register("ann", "laptop")).unwrap();
+    node.run_at(30, register("bob", "phone")).unwrap();
+    // A restore activates it again.
+    node.run_at(40, activate_version(version::SAFE_DEFAULTS)).unwrap();
+    node.reopen();
+    let predates = |name| node.store.view(|view| view.predates_bindings(&user(name))).unwrap();
+    assert_eq!(["ann", "bob", "cat"].map(predates), [true, false, false]);
+}

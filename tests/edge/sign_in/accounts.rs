@@ -239,11 +239,9 @@ async fn no_token_outlasts_the_providers_sign_in() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn wrong_settings_are_refused_and_a_bypass_is_reported() {
+async fn wrong_settings_are_refused() {
     let provider = Provider::start().await;
-    let keys = format!("{}/keys", provider.issuer);
-    let node = TestNode::start_with(|edge| edge.token_jwks = vec![keys]).await;
-    wait_for_newest_version(&node).await;
+    let node = provider.start_node().await;
     for wrong in [
         json!({ "issuer": format!("{}/other", provider.issuer) }),
         json!({ "users": [] }),
@@ -254,13 +252,6 @@ async fn wrong_settings_are_refused_and_a_bypass_is_reported() {
         let (status, _) =
             node.http("PUT", "/v1/sign-in/settings", Some(&node.admin()), settings).await;
         assert_eq!(status, 400, "{wrong}");
-    }
-    // `token_jwks` always accepts the audience `roost`.
-    for (client, is_bypassed) in [("roost", true), ("chat", false)] {
-        let status = provider.configure(&node, json!({ "client_id": client })).await;
-        assert_eq!(status["advice"].to_string().contains("token_jwks"), is_bypassed);
-        let cluster = node.admin_request("GET", "/v1/cluster", None).await;
-        assert_eq!(cluster.to_string().contains("sign_in_bypassed"), is_bypassed);
     }
     node.node.shutdown().await;
 }

@@ -30,15 +30,22 @@ pub(super) struct Key(EncodingKey, Value);
 
 impl Key {
     pub(super) fn new() -> Self {
+        Self::named("only")
+    }
+
+    pub(super) fn named(kid: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
         let x = SigningKey::new(keys.token()).unwrap().public_x().to_owned();
-        let jwk = json!({ "kty": "OKP", "crv": "Ed25519", "kid": "only", "x": x });
+        let jwk = json!({ "kty": "OKP", "crv": "Ed25519", "kid": kid, "x": x });
         Self(EncodingKey::from_ed_pem(keys.token().private_pem.as_bytes()).unwrap(), jwk)
     }
 
     pub(super) fn sign(&self, claims: &Value) -> String {
-        let header = Header { kid: Some("only".to_owned()), ..Header::new(Algorithm::EdDSA) };
+        let header = Header {
+            kid: self.1["kid"].as_str().map(str::to_owned),
+            ..Header::new(Algorithm::EdDSA)
+        };
         jsonwebtoken::encode(&header, claims, &self.0).unwrap()
     }
 }
@@ -108,6 +115,21 @@ impl Provider {
             .route("/userinfo", get(userinfo))
             .with_state(Arc::clone(&shared));
         Self { issuer, shared, server: tokio::spawn(axum::serve(listener, routes).into_future()) }
+    }
+
+    /// Starts a node whose `token_jwks` has this provider's keys.
+    pub(super) async fn start_node(&self) -> TestNode {
+        let keys = format!("{}/keys", self.issuer);
+        let node = TestNode::start_with(|edge| edge.token_jwks = vec![keys]).await;
+        crate::bots::wait_for_newest_version(&node).await;
+        node
+    }
+
+    /// A token for `token_jwks`, with these further claims.
+    pub(super) fn bearer(&self, claims: Value) -> String {
+        let now_s = roost_cluster::host::unix_ms() / 1_000;
+        let usual = json!({ "iss": self.issuer, "iat": now_s, "exp": now_s + 600 });
+        self.shared.lock().key.sign(&merged(usual, claims))
     }
 
     /// Settings that admit the group `staff`, with these further fields of the provider.

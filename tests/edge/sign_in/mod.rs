@@ -3,6 +3,8 @@
 mod accounts;
 mod invitations;
 mod mock;
+mod offspring;
+mod takeovers;
 
 use serde_json::{Value, json};
 

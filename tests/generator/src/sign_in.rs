@@ -4,6 +4,7 @@ use bytes::Bytes;
 use roost_storage::command::Command;
 use roost_storage::limits::MAX_NOTE_BYTES;
 use roost_storage::users::SignInChange;
+use roost_storage::version;
 
 use crate::Generator;
 
@@ -16,6 +17,13 @@ impl Generator {
     }
 
     pub(crate) fn sign_in(&mut self) -> Command {
+        if self.known.state_version >= version::SAFE_DEFAULTS && self.rng.chance(30)
+            || self.invalid_chance(5)
+        {
+            let (user, device) = self.device();
+            let (token, access) = (Bytes::from_static(b"token"), self.text(MAX_NOTE_BYTES).into());
+            return Command::SignIn { user, change: SignInChange::Push { device, token, access } };
+        }
         let usual = || Bytes::from_static(b"invited");
         let change = match self.rng.below(6) {
             0 | 1 => SignInChange::Bind(self.account()),

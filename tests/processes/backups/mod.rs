@@ -1,6 +1,7 @@
 //! Backups and restores. Those with faults of a bucket's S3 API are in `tests/recovery`.
 
 mod restore;
+mod later;
 mod chains;
 mod clusters;
 mod files;

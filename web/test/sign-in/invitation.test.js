@@ -281,7 +281,7 @@ test('the console invites one person or a list, confirms a user who exists, and 
   await upload('kim,Kim\r\n')
   await page.getByRole('alert').getByText('names its columns').waitFor()
   await upload('\ufeffid;name\r\nkim;"Kim; Müller"\r\nli;李雷\r\njo;Jo March\r\n')
-  await page.getByRole('dialog').getByText('the user "jo" exists').waitFor()
+  await page.getByRole('dialog').getByRole('row', { name: 'jo Jo <b>March</b> Jo March' }).waitFor()
   await press(page, 'Invite anyway')
   const cancelled = await linkOf('李雷')
   await audit(page, 'console-invitations')

@@ -8,7 +8,7 @@ use roost_cluster::host::unix_ms;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{Identity, Rights, Scopes, SignInMethod, Verifier, VerifyingKey};
+use super::{Identity, Provenance, Rights, Scopes, SignInMethod, Verifier, VerifyingKey};
 
 /// Who holds a key's private half. The values are part of a [`KeyHash`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub(super) enum Holder {
 
 /// Identifies a key by its content, since a `kid` can be missing or reused. Tokens contain it, so it must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct KeyHash(u64);
+pub struct KeyHash(u64);
 
 impl KeyHash {
     pub(super) fn of(key: &DecodingKey, holder: Holder) -> Self {
@@ -83,10 +83,11 @@ pub struct Credential {
     pub(super) scopes: Option<Box<Scopes>>,
     pub(super) signed_by_cluster_ms: Option<u64>,
     pub(super) sign_in: Option<SignInMethod>,
+    pub(super) provider: Option<Box<str>>,
 }
 
 impl Credential {
-    /// Whether the token was [obtained with another](super::SigningKey::derive).
+    /// Whether the token was obtained with another. For an administrator's token, that means a console's.
     pub fn is_derived(&self) -> bool {
         self.is_derived
     }
@@ -106,8 +107,13 @@ impl Credential {
         self.sign_in
     }
 
+    /// Its `iss`, if an identity provider's key has signed it.
+    pub fn provider(&self) -> Option<&str> {
+        self.provider.as_deref()
+    }
+
     /// The issuers of a token that is obtained with this one.
-    pub fn issuers_of_offspring(&self, now_ms: u64) -> Vec<Issuer> {
+    pub(super) fn issuers_of_offspring(&self, now_ms: u64) -> Vec<Issuer> {
         // An issuer's clock may be ahead.
         let own = (self.rights >= Rights::Backend).then(|| Issuer::of(self));
         let own = own.map(|it| Issuer { issued_at_ms: it.issued_at_ms.min(now_ms), ..it });
@@ -136,7 +142,7 @@ impl Deref for Credential {
 impl Verifier {
     /// Whether none of a credential's keys has been retired, removed or replaced.
     pub fn accepts_keys_of(&self, credential: &Credential) -> bool {
-        credential.keys.iter().all(|hash| self.accepts(*hash))
+        self.accepts_all(&credential.keys)
     }
 
     /// How often keys have been withdrawn. While this stays the same, accepted keys stay accepted.
@@ -145,9 +151,19 @@ impl Verifier {
         self.withdrawals.load(Ordering::Acquire)
     }
 
-    /// A credential for an identity that the cluster has vouched for without a token. Retiring any token key ends it.
-    pub fn vouch_for(&self, identity: Identity, issuers: Vec<Issuer>) -> Credential {
-        let mut keys = Vec::new();
+    /// Those of a credential's keys that are an application's or a provider's.
+    pub fn foreign_keys_of(&self, credential: &Credential) -> Vec<KeyHash> {
+        let is_foreign = |hash: &KeyHash| {
+            let holder = self.find_key(|key| (key.hash == *hash).then_some(key.holder));
+            holder != Some(Holder::Cluster)
+        };
+        credential.keys.iter().copied().filter(is_foreign).collect()
+    }
+
+    /// A credential for an identity that the cluster has vouched for without a token. Retiring any of the cluster's token keys
+    /// ends it, and so does the end of its provenance.
+    pub fn vouch_for(&self, identity: Identity, provenance: Provenance) -> Credential {
+        let Provenance { mut keys, issuers } = provenance;
         self.find_key(|key| {
             keys.extend((key.holder == Holder::Cluster).then_some(key.hash));
             None::<()>
@@ -160,6 +176,7 @@ impl Verifier {
             scopes: None,
             signed_by_cluster_ms: None,
             sign_in: None,
+            provider: None,
         }
     }
 

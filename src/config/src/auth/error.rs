@@ -44,6 +44,11 @@ pub enum AuthError {
     /// `nbf` has not come yet.
     #[error("the token is not valid yet")]
     NotYetValid,
+    /// `iat` has not come yet.
+    #[error(
+        "the token's `iat` is in the future; check the issuer's clock, and that it does not write local time"
+    )]
+    IssuedInFuture,
     /// A required claim is missing or unusable.
     #[error("the token's claim `{0}` is missing or invalid")]
     Claim(&'static str),

@@ -58,11 +58,9 @@ impl Verifier {
         self.providers.max_rights = max_rights;
     }
 
-    /// Whether a provider's token with this issuer and audience is accepted, if its key is known.
-    pub fn accepts_client(&self, issuer: &str, client_id: &str) -> bool {
-        let issuers = &self.providers.issuers;
-        (issuers.is_empty() || issuers.iter().any(|it| it == issuer))
-            && self.audiences.iter().any(|it| it == client_id)
+    /// Whether `token_issuers` has this issuer.
+    pub fn accepts_issuer(&self, issuer: &str) -> bool {
+        self.providers.issuers.iter().any(|it| it == issuer)
     }
 
     /// Whether a token that was refused for `why` could be valid under a provider's key that this node lacks.

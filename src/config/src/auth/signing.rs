@@ -7,7 +7,7 @@ use roost_cluster::host::unix_ms;
 use roost_storage::model::{DeviceId, UserId};
 
 use super::claims::{Claims, Seconds};
-use super::{Credential, Issuer, KeyError, Rights, Scopes, SignInMethod};
+use super::{Credential, KeyError, Provenance, Rights, Scopes, SignInMethod};
 use crate::keys::{TokenKeys, key_id};
 
 /// The claims that [`SigningKey::mint`] writes into a token.
@@ -36,6 +36,10 @@ impl Grant {
             admin: self.rights == Rights::Admin,
             ..Claims::default()
         }
+    }
+
+    fn claims_from(&self, Provenance { keys, issuers }: Provenance, now_ms: u64) -> Claims {
+        Claims { roost_keys: keys, roost_by: issuers, ..self.claims(now_ms) }
     }
 }
 
@@ -96,12 +100,12 @@ impl SigningKey {
         })
     }
 
-    /// Like [`Self::mint_at`], for a token that outlives its issuer's, unless that is [revoked](super::Issuer).
+    /// Like [`Self::mint_at`], for a token that outlives its issuer's, unless that is revoked or its key retired.
     pub fn issue(&self, by: &Credential, grant: &Grant, now_ms: u64) -> Result<String, KeyError> {
-        self.sign(&Claims { roost_by: by.issuers_of_offspring(now_ms), ..grant.claims(now_ms) })
+        self.sign(&grant.claims_from(by.provenance(now_ms), now_ms))
     }
 
-    /// Like [`Self::issue`], for a token that also ends with its parent's keys, and at any sign-out that its parent precedes.
+    /// Like [`Self::issue`], for a token that also ends at any sign-out that its parent precedes.
     pub fn derive(
         &self,
         parent: &Credential,
@@ -110,24 +114,18 @@ impl SigningKey {
     ) -> Result<String, KeyError> {
         self.sign(&Claims {
             roost_iat_ms: Some(parent.issued_at_ms.unwrap_or(0).min(now_ms)),
-            roost_keys: parent.keys.clone(),
-            roost_by: parent.issuers_of_offspring(now_ms),
-            ..grant.claims(now_ms)
+            ..grant.claims_from(parent.provenance(now_ms), now_ms)
         })
     }
 
-    /// Like [`Self::mint_at`], for a person at the chat page. The revocation of one of `issuers` ends the token.
+    /// Like [`Self::issue`], for a person at the chat page.
     pub fn mint_for_person(
         &self,
         grant: &Grant,
-        (method, issuers): (SignInMethod, Vec<Issuer>),
+        (method, provenance): (SignInMethod, Provenance),
         now_ms: u64,
     ) -> Result<String, KeyError> {
-        self.sign(&Claims {
-            roost_sign_in: Some(method),
-            roost_by: issuers,
-            ..grant.claims(now_ms)
-        })
+        self.sign(&Claims { roost_sign_in: Some(method), ..grant.claims_from(provenance, now_ms) })
     }
 
     fn sign(&self, claims: &Claims) -> Result<String, KeyError> {

@@ -67,6 +67,9 @@ struct Invitation {
     /// Whether that node's token keys are retired when it leaves.
     #[serde(default)]
     retires_keys: bool,
+    /// What the cluster said of the token that requested it. Release 0.1.5 did not record that.
+    #[serde(default)]
+    provenance: Option<String>,
     claim: Option<Claim>,
 }
 
@@ -121,6 +124,19 @@ impl ClusterKeys {
         ttl: Duration,
         replaces: Option<u64>,
     ) -> Result<Zeroizing<String>, KeyError> {
+        self.invite_by(None, ttl, replaces)
+    }
+
+    /// Like [`Self::invite`], for an invitation that ends with the token of this provenance.
+    ///
+    /// # Errors
+    /// [`KeyError::NoInvitations`] without `ca.key`.
+    pub fn invite_by(
+        &self,
+        provenance: Option<String>,
+        ttl: Duration,
+        replaces: Option<u64>,
+    ) -> Result<Zeroizing<String>, KeyError> {
         if !self.can_sign() {
             return Err(KeyError::NoInvitations { folder: self.folder.clone() });
         }
@@ -130,7 +146,14 @@ impl ClusterKeys {
         let expires_ms = unix_ms() + u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX / 2);
         self.change_invitations(|all| {
             let secret = digest(&secret);
-            all.push(Invitation { secret, expires_ms, replaces, retires_keys: false, claim: None });
+            all.push(Invitation {
+                secret,
+                expires_ms,
+                replaces,
+                retires_keys: false,
+                provenance,
+                claim: None,
+            });
             let surplus = all.len().saturating_sub(MAX_INVITATIONS);
             all.drain(..surplus);
         })?;
@@ -153,6 +176,23 @@ impl ClusterKeys {
         self.change_invitations(|all| {
             all.iter().any(|one| one.secret == secret && one.retires_keys)
         })
+    }
+
+    /// Ends all invitations, and returns how many there were.
+    pub fn cancel_invitations(&self) -> Result<usize, KeyError> {
+        self.change_invitations(|all| std::mem::take(all).len())
+    }
+
+    /// The provenance with which an invitation was made.
+    ///
+    /// # Errors
+    /// [`InvitationError::Unknown`], or the invitations cannot be read.
+    pub fn provenance(&self, secret: &str) -> Result<Option<String>, InvitationError> {
+        let secret = digest(secret);
+        let found = self.change_invitations(|all| {
+            all.iter().find(|one| one.secret == secret).map(|one| one.provenance.clone())
+        });
+        found?.ok_or(InvitationError::Unknown)
     }
 
     /// The node that an invitation replaces, if any.

@@ -30,6 +30,8 @@ const PERIOD: Duration = Duration::from_secs(60);
 const SUBJECTS: [&str; 5] = ["conversation", "user", "messages", "revoke", "retire_keys"];
 /// The distinct lines that a route remembers in a period. Further ones are written every time.
 const MAX_REMEMBERED: usize = 10_000;
+/// So many of the longest IDs fit into a line of the log.
+const USERS_PER_LINE: usize = 50;
 
 /// The client's address, as an extension of its request.
 #[derive(Debug, Clone, Copy)]
@@ -43,6 +45,8 @@ pub(crate) struct Details {
     pub(crate) by: Option<(CompactString, Rights)>,
     /// What the request concerns, where its path does not say that.
     pub(crate) subject: Option<String>,
+    /// Users whom it concerns, who are all named, in several lines if they are many.
+    pub(crate) users: Vec<String>,
     /// Replaces the route's.
     pub(crate) audit: Option<Audit>,
 }
@@ -95,7 +99,7 @@ struct Line {
 impl Drop for Line {
     fn drop(&mut self) {
         let Self { ref log, ref method, ref uri, address, status, .. } = *self;
-        let Details { by, subject, audit } = std::mem::take(&mut *self.details.lock());
+        let Details { by, subject, users, audit } = std::mem::take(&mut *self.details.lock());
         let is_refused =
             by.is_none() && matches!(status, 401 | 403) && log.needed != Some(Rights::User);
         let is_privileged = match &by {
@@ -127,8 +131,12 @@ impl Drop for Line {
             Some(Rights::Admin) if !method.is_safe() => "administrative change",
             _ => "privileged request",
         };
-        let subject = subject.map(abridge);
-        tracing::info!(target: TARGET, by, %method, path, status, operation, address, subject, forwarded_for, "{message}");
+        let of_users = users
+            .chunks(USERS_PER_LINE)
+            .map(|part| Some(format!("count={} user={}", users.len(), part.join(","))));
+        for subject in of_users.chain(users.is_empty().then(|| subject.map(abridge))) {
+            tracing::info!(target: TARGET, by, %method, path, status, operation, address, subject, forwarded_for, "{message}");
+        }
     }
 }
 

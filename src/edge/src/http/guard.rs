@@ -15,8 +15,11 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt as _;
+use roost_api::cluster::CLUSTER_PATH;
 use roost_api::conversations::CONVERSATIONS_PATH;
 use roost_api::events::EVENTS_PATH;
+use roost_api::health::METRICS_PATH;
+use roost_api::verdict::VERDICT_PATH;
 use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
 use roost_service::webhooks::MAX_WAIT;
@@ -60,7 +63,8 @@ pub(super) async fn require(
     mut request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    let by = check(&context, rights, request.method(), request.headers()).await?;
+    let by = check(&context, rights, (request.method(), request.uri().path()), request.headers())
+        .await?;
     if let Some(details) = request.extensions().get::<SharedDetails>() {
         details.lock().by = Some((by.user.as_str().into(), by.rights));
     }
@@ -134,7 +138,7 @@ impl IntoResponse for Public {
 pub(super) async fn check(
     context: &Context,
     needed: Rights,
-    method: &Method,
+    (method, path): (&Method, &str),
     headers: &HeaderMap,
 ) -> Result<Authenticated, ApiError> {
     let unauthorized = |message: String| ApiError::new(ErrorCode::Unauthorized, message);
@@ -145,7 +149,8 @@ pub(super) async fn check(
         .ok_or_else(|| {
         unauthorized(format!("{} Bearer token is required", role_name(needed)))
     })?;
-    let by = context.authenticate_read(token, needed).await?;
+    let is_status = [CLUSTER_PATH, VERDICT_PATH, METRICS_PATH].contains(&path);
+    let by = context.authenticate_read(token, needed, is_status).await?;
     if !method.is_safe() {
         by.check_for_change(context)?;
     }

@@ -70,7 +70,7 @@ async fn client_metrics(
     headers: HeaderMap,
 ) -> Result<Public, ApiError> {
     if context.has_metrics_port || !is_direct_and_local(client, &headers) {
-        guard::check(&context, Rights::Admin, &Method::GET, &headers).await?;
+        guard::check(&context, Rights::Admin, (&Method::GET, METRICS_PATH), &headers).await?;
     }
     Ok(Public::whole(metrics(context, headers).await).await)
 }

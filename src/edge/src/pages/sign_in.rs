@@ -75,6 +75,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .summary("Invite people to the chat page")
             .details("Each link signs one device in, once, within seven days. If one person is refused, nobody is invited.")
             .ok(201, "The links")
+            .ok_with::<Invitations>(200, "After a dry run: the users who need a confirmation")
             .errors(&[409]),
         delete(USER_INVITATIONS_PATH, "cancelInvitations", bind!(cancel_invitations(&by, &path)))
             .summary("End a user's open invitations")
@@ -152,7 +153,9 @@ fn default_url(context: &Context, headers: &HeaderMap) -> String {
     let address = address_for_phone(context, headers)
         .or_else(|| origin::requested_host(headers).map(str::to_owned))
         .unwrap_or_else(|| options.listen.to_string());
-    format!("{}://{address}", if options.tls.is_some() { "https" } else { origin::scheme(headers) })
+    // The client port always has TLS, however the administrator has reached it.
+    let needs_tls = options.tls.is_some() || !origin::is_local(&address);
+    format!("{}://{address}", if needs_tls { "https" } else { origin::scheme(headers) })
 }
 
 async fn invite(
@@ -162,10 +165,13 @@ async fn invite(
     headers: HeaderMap,
     JsonBody(request): JsonBody<NewInvitations>,
 ) -> Result<(StatusCode, Json<Invitations>), ApiError> {
-    let has_qr = request.qr;
+    let (has_qr, is_dry_run) = (request.qr, request.dry_run);
     let mut made = context.invite(&by, request, default_url(&context, &headers)).await?;
-    let users: Vec<_> = made.invitations.iter().map(|it| it.user.as_str()).collect();
-    details.lock().subject = Some(format!("count={} user={}", users.len(), users.join(",")));
+    if is_dry_run {
+        details.lock().subject = Some("dry_run=true".to_owned());
+        return Ok((StatusCode::OK, Json(made)));
+    }
+    details.lock().users = made.invitations.iter().map(|it| it.user.clone()).collect();
     for invitation in made.invitations.iter_mut().filter(|_| has_qr) {
         invitation.qr = Some(qr_code(&invitation.url)?);
         tokio::task::yield_now().await;

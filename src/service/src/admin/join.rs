@@ -11,7 +11,9 @@ use roost_storage::Gather as _;
 
 use super::nodes::{add, peer_host, remove};
 use crate::errors::{bad_request, error};
-use crate::{Service, authority};
+use crate::revocations::Issued;
+use crate::settings::active;
+use crate::{Service, authority, signers};
 
 /// The requester that log lines name for these membership changes.
 const INVITATION: &str = "an invitation";
@@ -25,11 +27,25 @@ impl Service {
     /// Gives an invited node its ID and certificate; then, once it runs, makes it a member.
     pub async fn join(&self, request: JoinRequest) -> Result<JoinResponse, ErrorBody> {
         let host = peer_host(&request.peer_addr)?.to_owned();
+        check_inviter(self, request.secret.clone()).await?;
         match request.runs {
             true => admit(self, request).await.map(JoinResponse::Added),
             false => certify(self, request, host).await.map(JoinResponse::Certified),
         }
     }
+}
+
+/// Refuses an invitation whose token was revoked, or whose token's key was retired.
+async fn check_inviter(service: &Service, secret: String) -> Result<(), ErrorBody> {
+    let provenance = with_keys(service, move |keys| keys.provenance(&secret)).await?;
+    let settings = active::fresh(service, service.deadline()).await?;
+    let is_valid = match provenance.and_then(|it| serde_json::from_str::<Issued>(&it).ok()) {
+        Some(issued) => issued.is_valid(service, &settings.revocations),
+        // Any token may have requested it.
+        None => !settings.revocations.has_names() && !signers::has_retired(service)?,
+    };
+    let message = "the token that requested this invitation was revoked, or its key retired; create a new invitation with `roost node invite`";
+    if is_valid { Ok(()) } else { Err(error(ErrorCode::Unauthorized, message)) }
 }
 
 async fn admit(service: &Service, request: JoinRequest) -> Result<NodeAdded, ErrorBody> {
@@ -61,7 +77,6 @@ async fn certify(
     host: String,
 ) -> Result<NodeCertificate, ErrorBody> {
     let JoinRequest { secret, public_key, peer_addr, replica, .. } = request;
-    service.read_barrier().await?;
     let owned_secret = secret.clone();
     let replaces = with_keys(service, move |keys| keys.replaces(&owned_secret)).await?;
     let members = service.cluster.status().nodes;

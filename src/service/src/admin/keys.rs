@@ -3,6 +3,7 @@
 use roost_api::authority::{Ca, TokenKey, TokenKeyRetired, TokenKeys};
 use roost_protocol::ErrorBody;
 
+use crate::revocations::Issued;
 use crate::{Admin, Service, authority, signers};
 
 impl Service {
@@ -30,11 +31,12 @@ impl Service {
     }
 
     /// The keys with which nodes sign tokens, or did.
-    pub async fn token_keys(&self, _: &Admin) -> Result<TokenKeys, ErrorBody> {
+    pub async fn token_keys(&self, by: &Admin) -> Result<TokenKeys, ErrorBody> {
         let keys = signers::all(self).await?.keys().into_iter();
         let keys =
             keys.map(|(kid, key)| TokenKey { kid, retired: key.is_retired(), nodes: key.nodes });
-        Ok(TokenKeys { keys: keys.collect() })
+        let provenance = serde_json::to_string(&Issued::by(by, self.unix_ms())).ok();
+        Ok(TokenKeys { keys: keys.collect(), provenance })
     }
 
     /// Permanently refuses the tokens of a key.

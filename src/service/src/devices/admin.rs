@@ -9,6 +9,7 @@ use roost_storage::command::Command;
 
 use super::device_kind_out;
 use crate::convert::{device_id, user_id};
+use crate::notifications::access::{Judge, Standing};
 use crate::notifications::push::PushToken;
 use crate::settings::active;
 use crate::{Backend, Service};
@@ -24,9 +25,13 @@ impl Service {
         let user = user_id(user)?;
         self.read_barrier_unless(freshness.local).await?;
         let policy = active::load(self)?.policies.push_tokens;
+        let judge = Judge::new(self)?;
         let read = self.reads.view(move |view| {
             let mut tokens = BTreeMap::new();
             for (id, record) in view.device_metadata(&user)? {
+                if judge.standing(view, &user, &id)? == Standing::Revoked {
+                    continue;
+                }
                 tokens.extend(
                     PushToken::read(view, policy, (&user, &id), &record)?.map(|it| (id, it)),
                 );

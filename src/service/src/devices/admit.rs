@@ -23,7 +23,7 @@ use crate::hub::notifier::{Notifier, REPLACED};
 use crate::hub::registry::{Registration, UntimestampedSession};
 use crate::policies::metering::REQUESTS_PER_CONNECTION;
 use crate::policies::rates::Allowance;
-use crate::{Lease, Service, providers};
+use crate::{Lease, Service, notifications, providers};
 
 /// Delay before asking the leader again for a connection's timestamp.
 const CLAIM_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -90,6 +90,7 @@ pub async fn admit(
     }
     // Not before: a revoked token must not use up its user's allowance.
     Box::pin(service.meter(&lease, &requests)).await?;
+    service.admit_account(&lease, connect.token.as_str()).await?;
     let user = lease.user.clone();
     let expires_at_ms = lease.expires_at_ms;
     let kind = device_kind(connect.device.kind);
@@ -102,8 +103,11 @@ pub async fn admit(
         submitted: Default::default(),
     };
     device_session.register(service, connect.background, deadline).await?;
+    if index.is_some() {
+        Box::pin(notifications::access::renew(service, &device_session.lease, &device)).await;
+    }
     let logout_key = match connect.logout_key {
-        true => service.logout_key(&user, &device, index.is_some()).await,
+        true => service.logout_key(&device_session.lease, &device, index.is_some()).await,
         false => None,
     };
 

@@ -5,6 +5,7 @@
 
 use roost_api::Deleted;
 use roost_cluster::SubmitError;
+use roost_config::auth::Credential;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Condition, Ground, Rejection};
 use roost_storage::model::{DeviceId, SettingId, UserId};
@@ -13,6 +14,8 @@ use roost_storage::version;
 use serde::{Deserialize, Serialize};
 
 use crate::errors::{error, submit_error};
+use crate::revocations::Issued;
+use crate::settings::active;
 use crate::settings::change::change_metadata;
 use crate::signing::SigningKey;
 use crate::{Service, settings};
@@ -34,16 +37,27 @@ impl Service {
     /// `None` while the cluster cannot create its signing key. The device connects anyway, and asks again next time.
     pub(super) async fn logout_key(
         &self,
-        user: &UserId,
+        token: &Credential,
         device: &DeviceId,
         has_leader: bool,
     ) -> Option<String> {
+        let user = &token.user;
         let key = match has_leader {
             true => SigningKey::get_or_create(self, key_setting()).await.ok()?,
             false => settings::read(self, key_setting()).await.ok()??,
         };
         let at_ms = self.reads.device(user, device).ok()??.registered_at_ms;
-        Some(key.sign(&Registration { user: user.clone(), device: device.clone(), at_ms }))
+        let registration = Registration { user: user.clone(), device: device.clone(), at_ms };
+        // Earlier nodes refuse a key with more.
+        if self.version() < version::SAFE_DEFAULTS {
+            return Some(key.sign(&registration));
+        }
+        let mut issued = Issued::by(token, self.unix_ms());
+        // Providers replace their keys as a routine, which must not undo a pending logout.
+        if token.provider().is_some() {
+            issued.by.keys.clear();
+        }
+        Some(key.sign(&(registration, issued)))
     }
 
     /// Removes the device that a logout key names. `deleted` is false if it was already gone.
@@ -51,13 +65,17 @@ impl Service {
     pub async fn logout(&self, key: &str) -> Result<Deleted, ErrorBody> {
         self.read_barrier().await?;
         let signer: Option<SigningKey> = settings::read(self, key_setting()).await?;
-        let Registration { user, device, at_ms } =
-            signer.and_then(|signer| signer.verify(key)).ok_or_else(|| {
-                error(
-                    ErrorCode::Forbidden,
-                    "this cluster did not issue this logout key, or has revoked it",
-                )
-            })?;
+        let settings = active::load(self)?;
+        let verify = |signer: SigningKey| match signer.verify::<(Registration, Issued)>(key) {
+            Some((it, issued)) => issued.is_valid(self, &settings.revocations).then_some(it),
+            None => signer.verify(key),
+        };
+        let Registration { user, device, at_ms } = signer.and_then(verify).ok_or_else(|| {
+            error(
+                ErrorCode::Forbidden,
+                "this cluster did not issue this logout key, or has revoked it",
+            )
+        })?;
         let already_removed = || Ok(Deleted { deleted: false, applied: self.cluster.applied() });
         if self.reads.device(&user, &device)?.is_none_or(|it| it.registered_at_ms != at_ms) {
             return already_removed();

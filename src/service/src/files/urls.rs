@@ -4,7 +4,7 @@
 //! only stands in for the token: whether the reader sees the file, and is still signed in, is checked at each request.
 
 use roost_api::files::{FileUrls, WantedUrls};
-use roost_config::auth::{Identity, Issuer, Rights};
+use roost_config::auth::{self, Identity, Issuer, KeyHash, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, SettingId, UserId};
 use roost_storage::store::{MetadataKey, View};
@@ -87,14 +87,20 @@ impl Service {
         let issuers: Vec<_> =
             by.issuers().iter().map(|issuer| revocations.earliest(issuer)).collect();
         let has_provenance = self.version() >= version::ISSUERS;
+        // Retiring one of the cluster's keys replaces the key of all URLs. Earlier nodes refuse a URL that names others.
+        let mut keys = self.auth.verifier.foreign_keys_of(by);
+        keys.retain(|_| self.version() >= version::SAFE_DEFAULTS);
         let until_ms = now_ms.next_multiple_of(FILE_URL_MS) + FILE_URL_MS;
         let sign = |(download_request, reader_from_ms): (DownloadRequest, Option<u64>)| {
             let id = download_request.id;
             let grant = Grant { download_request, token: token.clone(), until_ms };
             let is_admin = by.rights == Rights::Admin;
             let provenance = Provenance { is_admin, issuers: issuers.clone(), reader_from_ms };
-            let grant =
-                if has_provenance { key.sign(&(grant, provenance)) } else { key.sign(&grant) };
+            let grant = match (has_provenance, keys.is_empty()) {
+                (true, false) => key.sign(&((grant, provenance), &keys)),
+                (true, true) => key.sign(&(grant, provenance)),
+                (false, _) => key.sign(&grant),
+            };
             format!("/v1/files/{id}/signed?grant={grant}")
         };
         let mut urls = FileUrls::default();
@@ -128,9 +134,10 @@ impl Service {
         // First, since another node may have created the key a moment ago.
         self.read_barrier().await?;
         let key: SigningKey = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
-        let signed =
-            key.verify(grant).or_else(|| Some((key.verify(grant)?, Provenance::default())));
-        let (grant, Provenance { is_admin, issuers, reader_from_ms }) =
+        let without_keys =
+            || key.verify(grant).or_else(|| Some((key.verify(grant)?, Provenance::default())));
+        let signed = key.verify(grant).or_else(|| Some((without_keys()?, Vec::<KeyHash>::new())));
+        let ((grant, Provenance { is_admin, issuers, reader_from_ms }), keys) =
             signed.ok_or_else(invalid)?;
         let Grant {
             download_request,
@@ -158,7 +165,8 @@ impl Service {
             issued_at_ms: reader_from_ms,
         });
         settings::active::load(self)?;
-        let lease = Lease::of_url(self.auth.verifier.vouch_for(token, issuers), key, reader);
+        let credential = self.auth.verifier.vouch_for(token, auth::Provenance { keys, issuers });
+        let lease = Lease::of_url(credential, key, reader);
         lease.check_as(self, None).map_err(|why| match why.code {
             ErrorCode::Unauthorized => forbidden(&why.message),
             _ => why,

@@ -323,8 +323,10 @@ fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFa
         (view.access(user)?, view.file_quota(user)?, view.deletion(user)?.map(|(it, _)| it));
     let (quota, reused_after_ms) =
         (file_quota.unwrap_or(quota), view.deleted_to_ms(user)?.filter(|_| deletion.is_none()));
+    // A backend may have lifted or evaded what an administrator did to the administrator of this name.
+    let of_admin = view.admin_access(user)?.filter(|_| deletion.is_none()).unwrap_or_default();
     let (mut signed_out_at_ms, mut devices) =
-        (access.signed_out_ms.max(reused_after_ms), Vec::new());
+        (access.signed_out_ms.max(reused_after_ms).max(of_admin.revoked_to_ms), Vec::new());
     if access.device_signed_out_ms.is_some() {
         devices = view.signed_out_devices(user, MAX_IMPORT_ENTRIES + 1)?;
     }
@@ -341,7 +343,7 @@ fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFa
         reused_after_ms,
         imported_profile: view.has_imported_profile(user)?,
         restrictions: build!(ImportRestrictions {
-            suspended: access.suspended_at_ms.is_some(),
+            suspended: access.suspended_at_ms.or(of_admin.suspended_at_ms).is_some(),
             signed_out_at_ms,
             signed_out_devices: devices
                 .into_iter()

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::access::{Judge, SIGN_IN_REQUIRED, Standing};
 use super::push::{Notice, PushToken};
 use crate::errors::submit_error;
 use crate::policies::PushTokens;
@@ -112,6 +113,10 @@ pub(crate) async fn attach_badges(
         let (mut badges, mut device_badges) = (BTreeMap::new(), BTreeMap::new());
         let mut events = Vec::with_capacity(notices.len());
         for mut notice in notices {
+            if notice.event.get(SIGN_IN_REQUIRED).is_some() {
+                events.push(notice.event);
+                continue;
+            }
             let badge = match badges.entry(notice.user.clone()) {
                 Entry::Occupied(existing) => *existing.get(),
                 Entry::Vacant(new) => *new.insert(view.unread_in_all(&notice.user, now_ms)?),
@@ -170,7 +175,7 @@ struct Update {
 /// The updates that a user's devices are due.
 fn updates(
     view: &View<'_>,
-    (hook, policy): (&WebhookId, PushTokens),
+    (hook, policy, judge): (&WebhookId, PushTokens, &Judge),
     user: &UserId,
     now_ms: u64,
 ) -> Result<Vec<Update>, Fault> {
@@ -186,7 +191,9 @@ fn updates(
         let existing =
             token.transpose()?.flatten().zip(serde_json::from_slice::<DeviceBadge>(&metadata).ok());
         let (mut events, mut remaining) = (Vec::new(), None);
-        if let Some((token, mut display_state)) = existing {
+        if let Some((token, mut display_state)) = existing
+            && judge.standing(view, user, &device)? == Standing::Valid
+        {
             for (conversation, to) in display_state.withdraw(view, user, badge, now_ms)? {
                 display_state.updates += 1;
                 // The ID depends on the content, which may change before a retry.
@@ -322,12 +329,13 @@ async fn find_updates(
     id: &WebhookId,
     users: BTreeSet<UserId>,
 ) -> Result<Vec<Update>, ErrorBody> {
+    let judge = Judge::new(service)?;
     let (id, now_ms) = (id.clone(), service.cluster.unix_ms());
     let policy = active::load(service)?.policies.push_tokens;
     let read = service.reads.view(move |view| {
         let mut found = Vec::new();
         for user in &users {
-            found.extend(updates(view, (&id, policy), user, now_ms)?);
+            found.extend(updates(view, (&id, policy, &judge), user, now_ms)?);
         }
         Ok(found)
     });

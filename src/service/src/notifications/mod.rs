@@ -1,7 +1,8 @@
-//! Push notifications: devices' tokens and members' preferences, each notification's content ([`push`], [`badges`]), its
+//! Push notifications: devices' tokens with their [`access`], members' preferences, each notification's content ([`push`], [`badges`]), its
 //! time ([`scan`], [`grace`]), and its delivery by webhooks ([`notify`]) or the built-in [`senders`].
 
 pub(crate) mod push;
+pub(crate) mod access;
 pub(crate) mod scan;
 pub(crate) mod grace;
 pub(crate) mod notify;
@@ -18,23 +19,31 @@ use roost_protocol::{ErrorBody, build};
 use roost_storage::command::Command;
 use roost_storage::notifications::PreferencesUpdate;
 use roost_storage::store::MetadataKey;
+use roost_storage::version;
 
+use self::access::PushAccess;
 use self::push::PushToken;
 use crate::convert::{conversation_id, device_id, user_id};
 use crate::errors::{bad_request, needs_connection};
 use crate::limits::check_text;
 use crate::requests::caller::Origin;
 use crate::requests::write::{Encoder, Write};
+use crate::settings::change::encode;
 use crate::settings::metadata_command;
 use crate::{Backend, Service};
 
 impl Write for SetPush {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let device = by.device.ok_or_else(needs_connection)?.clone();
-        metadata_command(
-            MetadataKey::Device(by.user.clone(), device),
-            PushToken::of(self.clone()).as_ref(),
-        )
+        match (PushToken::of(self.clone()), by.credential) {
+            (Some(token), Some(credential)) if by.version >= version::SAFE_DEFAULTS => {
+                let access = PushAccess::of(credential, by.service.unix_ms());
+                access.command((by.user, &device), encode(&token)?)
+            }
+            (token, _) => {
+                metadata_command(MetadataKey::Device(by.user.clone(), device), token.as_ref())
+            }
+        }
     }
 }
 
@@ -77,7 +86,7 @@ impl Service {
     /// Sets how a device is notified while it is offline; with `None`, not at all.
     pub async fn set_push(
         &self,
-        _: &Backend,
+        by: &Backend,
         user: &str,
         device: &str,
         push: Option<PushRegistration>,
@@ -94,7 +103,7 @@ impl Service {
             MAX_ID_BYTES,
         )?;
         let (token, service) = push.map_or((None, None), |push| (Some(push.token), push.service));
-        let origin = Origin::backend(user_id(user)?, true).with_device(device_id(device)?);
+        let origin = Origin::backend(user_id(user)?, true).with_device(by, device_id(device)?);
         self.write(origin, build!(SetPush { token, service })).await
     }
 }

@@ -13,6 +13,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep};
 
+use super::access::Judge;
 use super::backlog::Backlog;
 use super::badges::{self, Badges};
 use super::grace::Grace;
@@ -114,20 +115,18 @@ impl Reading {
         sleep(RECONNECT_GRACE.saturating_sub(service.began.elapsed())).await;
         let policies = &active::load(service)?.policies;
         let style = Style::new(&to.settings.kinds, policies, to.supports_bot_replies());
-        let scanner = || Scanner {
-            source: source.clone(),
-            style,
-            sender: None,
-            now_ms: service.cluster.unix_ms(),
+        let scanner = || {
+            let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
+            Judge::new(service).map(|judge| Scanner { source, style, judge, sender: None, now_ms })
         };
 
         // A retried call has only the failed one's events, and so keeps its ID.
         let now_ms = if self.has_failed { 0 } else { service.cluster.unix_ms() };
-        let due = self.grace.take_due(service, scanner(), now_ms).await?;
+        let due = self.grace.take_due(service, scanner()?, now_ms).await?;
         self.call(to, due).await?;
         let mut has_more = false;
         if !self.grace.is_full() && self.small.seq <= tail {
-            let (scanner, from) = (scanner(), self.small.clone());
+            let (scanner, from) = (scanner()?, self.small.clone());
             let scanned = service.reads.view(move |view| scanner.small(view, from)).await?;
             self.small = scanned.next.clone();
             self.large.add(&scanned.skipped);
@@ -135,7 +134,7 @@ impl Reading {
             has_more = true;
         }
         if let Some((from, last)) = self.large.unread().filter(|_| !self.grace.is_full()) {
-            let scanner = scanner();
+            let scanner = scanner()?;
             let scanned = service.reads.view(move |view| scanner.large(view, from, last)).await?;
             self.large.advance(scanned.next.clone());
             self.take(to, scanned, badges).await?;

@@ -5,6 +5,7 @@ use roost_storage::model::UserId;
 use roost_storage::store::View;
 use serde::{Deserialize, Serialize};
 
+use super::access::Judge;
 use super::push::{self, Notice, Style};
 use crate::webhooks::batch::Source;
 
@@ -57,14 +58,20 @@ pub(crate) struct Scanned {
 pub(crate) struct Scanner {
     pub(crate) source: Source,
     pub(crate) style: Style,
+    pub(crate) judge: Judge,
     /// Only the devices that use this push sender, or else all.
     pub(crate) sender: Option<String>,
     pub(crate) now_ms: u64,
 }
 
 impl Scanner {
-    fn wants(&self, notice: &Notice) -> bool {
-        self.sender.as_ref().is_none_or(|name| notice.event["service"] == *name)
+    /// Those of these that are for its sender, as far as their devices may receive them.
+    fn admitted(&self, view: &View<'_>, notices: Vec<Notice>) -> Result<Vec<Notice>, Fault> {
+        let is_wanted = |notice: &Notice| {
+            self.sender.as_ref().is_none_or(|name| notice.event["service"] == *name)
+        };
+        let wanted = notices.into_iter().filter(is_wanted);
+        wanted.filter_map(|notice| self.judge.admit(view, notice).transpose()).collect()
     }
 
     /// A user's notifications of an event, as far as they are still wanted.
@@ -74,10 +81,8 @@ impl Scanner {
         seq: u64,
         user: &UserId,
     ) -> Result<Vec<Notice>, Fault> {
-        let mut found =
-            push::notices_for_user(view, &self.source, seq, user, self.style, self.now_ms)?;
-        found.retain(|notice| self.wants(notice));
-        Ok(found)
+        let found = push::notices_for_user(view, &self.source, seq, user, self.style, self.now_ms)?;
+        self.admitted(view, found)
     }
 
     /// Scans some events of small conversations.
@@ -121,7 +126,7 @@ impl Scanner {
             let (seq, after) = (position.seq, position.after.as_ref());
             let page = push::notices_for_event(view, &self.source, seq, after, style, self.now_ms)?;
             work += page.found.len() + if page.next.is_some() { PAGE_SCANS } else { 0 };
-            let wanted = page.found.into_iter().filter(|notice| self.wants(notice));
+            let wanted = self.admitted(view, page.found)?.into_iter();
             notices.extend(wanted.map(|it| (Origin { position: position.clone(), is_large }, it)));
             badge_checks.extend(page.badge_checks);
             skipped.extend(page.is_large.then_some(seq));

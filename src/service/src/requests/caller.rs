@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use roost_config::auth::Credential;
 use roost_storage::command::Attempt;
 use roost_storage::model::{DeviceId, UserId};
 
+use crate::Backend;
 use crate::devices::session::DeviceSession;
 use crate::filter::Author;
 
@@ -53,13 +55,15 @@ pub struct Origin {
     pub(crate) user: UserId,
     pub(crate) device: Option<DeviceId>,
     pub(crate) attempt: Attempt,
+    /// The token of a backend that acts for a device.
+    backend: Option<Backend>,
 }
 
 impl Origin {
     /// The origin of a connected device's write.
     pub fn device(session: &Arc<DeviceSession>, attempt: Attempt) -> Self {
         let (user, device) = (session.user.clone(), Some(session.device.clone()));
-        Self { caller: Caller::Device(Arc::clone(session)), user, device, attempt }
+        Self { caller: Caller::Device(Arc::clone(session)), user, device, attempt, backend: None }
     }
 
     pub(crate) fn backend(user: UserId, is_privileged: bool) -> Self {
@@ -68,10 +72,19 @@ impl Origin {
             user,
             device: None,
             attempt: Attempt(rand::random()),
+            backend: None,
         }
     }
 
-    pub(crate) fn with_device(self, device: DeviceId) -> Self {
-        Self { device: Some(device), ..self }
+    pub(crate) fn with_device(self, by: &Backend, device: DeviceId) -> Self {
+        Self { device: Some(device), backend: Some(by.clone()), ..self }
+    }
+
+    /// The token with which somebody acts for the device.
+    pub(crate) fn credential(&self) -> Option<&Credential> {
+        match &self.caller {
+            Caller::Device(session) => Some(&session.lease),
+            _ => Some(self.backend.as_ref()?),
+        }
     }
 }

@@ -424,6 +424,8 @@ impl Service {
     ) -> Result<Command, ErrorBody> {
         let is_privileged = matches!(origin.caller, Caller::Backend { is_privileged: true });
         let command = row.write.encode(&Encoder {
+            service: self,
+            credential: origin.credential(),
             user: &origin.user,
             device: origin.device.as_ref(),
             is_privileged,

@@ -1,6 +1,7 @@
 //! Operations that change the state: from a request to its command in the log, and from the reply to a response.
 
 use roost_cluster::{Committed, SubmitError};
+use roost_config::auth::Credential;
 use roost_protocol::current::{
     Acked, Changed, ConversationVersion, Created, Done, MembersCount, ReadMark, Response, Sent,
 };
@@ -8,6 +9,7 @@ use roost_protocol::{ErrorBody, build};
 use roost_storage::command::{Actor, Attempt, Command, Reply};
 use roost_storage::model::{DeviceId, UserId};
 
+use crate::Service;
 use crate::errors::{submit_error, unexpected_reply};
 use crate::filter::Rewrite;
 
@@ -19,6 +21,9 @@ pub(crate) trait Write: Sync {
 
 /// The context for encoding a write as a command.
 pub(crate) struct Encoder<'a> {
+    pub(crate) service: &'a Service,
+    /// The token with which somebody acts for the device.
+    pub(crate) credential: Option<&'a Credential>,
     pub(crate) user: &'a UserId,
     pub(crate) device: Option<&'a DeviceId>,
     /// Whether it has the backend's rights, and not only its user's.

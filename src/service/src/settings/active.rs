@@ -36,6 +36,7 @@ pub(crate) struct Active {
     pub(crate) revocations: Revocations,
     /// The address at which people sign in.
     pub(crate) sign_in_url: Option<String>,
+    pub(crate) sign_in_provider: Option<crate::sign_in::ProviderTerms>,
 }
 
 /// This node's copy.
@@ -74,7 +75,7 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     let filter = stored(service, &filter::Settings::metadata_key())?;
     let filter = filter.map(filter::Settings::with_default_kinds);
     let revocations = stored(service, &Revocations::metadata_key())?.unwrap_or_default();
-    let sign_in_url = crate::sign_in::stored_url(service)?;
+    let (sign_in_url, sign_in_provider) = crate::sign_in::cached_part(service)?;
     signers::load_keys(service)?;
     if filter != cached.filter {
         service.filter.reset();
@@ -89,6 +90,7 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
         filter,
         revocations,
         sign_in_url,
+        sign_in_provider,
     });
     *cache.active.write() = Arc::clone(&active);
     if active.revocations != cached.revocations {

@@ -6,21 +6,21 @@
 use roost_api::Removed;
 use roost_api::pages::WebPage;
 use roost_api::sign_in::{SignInProvider, SignedIn};
-use roost_config::auth::SignInMethod;
+use roost_config::auth::{Provenance, SignInMethod};
 use roost_config::quote::excerpt;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::users::SignInChange;
 use serde_json::{Map, Value};
-use sha2::{Digest as _, Sha256};
 
+use super::binding::{self, account_of};
 use super::session::{self, Session};
 use super::settings::{self, DEFAULT_SESSION_S};
-use super::{hash_text, newcomer, oidc, record, refuse};
+use super::{hash_text, newcomer, oidc, record, refuse, spelling};
 use crate::convert::user_id;
 use crate::{Admin, Service};
 
-type Claims = Map<String, Value>;
+pub(super) type Claims = Map<String, Value>;
 
 const NOT_ADMITTED: &str = "Your account does not have access. Ask your administrator to add it.";
 const TAKEN: &str = "Your user name is not available here. Ask your administrator for help.";
@@ -39,7 +39,11 @@ fn text<'a>(claims: &'a Claims, name: &str) -> Option<&'a str> {
 }
 
 /// Checks that an account is in one of these groups.
-fn check_groups(claims: &Claims, name: &str, allowed: &[String]) -> Result<(), ErrorBody> {
+pub(super) fn check_groups(
+    claims: &Claims,
+    name: &str,
+    allowed: &[String],
+) -> Result<(), ErrorBody> {
     if allowed.iter().any(|group| group == "*") {
         return Ok(());
     }
@@ -70,12 +74,6 @@ fn check_groups(claims: &Claims, name: &str, allowed: &[String]) -> Result<(), E
         excerpt(&Value::from(groups).to_string())
     );
     Err(refuse(ErrorCode::Forbidden, &why, NOT_ADMITTED))
-}
-
-/// Stands for an issuer and a subject. It is stored, so it must not change.
-fn account_of(issuer: &str, sub: &str) -> u128 {
-    let hash = Sha256::new_with_prefix(issuer).chain_update([0]).chain_update(sub).finalize();
-    hash.first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes))
 }
 
 /// The user ID for an account's first sign-in.
@@ -113,26 +111,50 @@ async fn user_of(
     if let Some(user) = bound().await? {
         return Ok(user);
     }
-    let user = proposed_user(provider, claims, account)?;
-    let taken = |problem: &str| {
-        let why = format!(
-            "the account \"{}\" cannot be the user \"{}\", {problem}",
-            excerpt(sub),
-            excerpt(user.as_str())
-        );
-        refuse(ErrorCode::Forbidden, &why, TAKEN)
+    let proposed = proposed_user(provider, claims, account)?;
+    let standing = newcomer::standing(service, &proposed).await?;
+    let mut namesakes = Vec::new();
+    if !standing.is_in_use && standing.obstacle.is_none() {
+        namesakes = spelling::namesakes(service, &proposed).await?;
+        // Subjects that differ in case are different accounts.
+        namesakes.retain(|(_, it)| provider.user_claim.is_some() || !it.has_account);
+    }
+    let is_ambiguous =
+        namesakes.len() > 1 && namesakes.iter().all(|(_, it)| !it.record.is_released);
+    let namesake = namesakes.into_iter().max_by_key(|(_, it)| it.record.is_released);
+    let spelled = match namesake {
+        Some(_) => format!(
+            "whose ID differs from \"{}\" only in letter case, and ",
+            excerpt(proposed.as_str())
+        ),
+        None => String::new(),
     };
-    let standing = newcomer::standing(service, &user).await?;
+    let (user, standing) = namesake.unwrap_or((proposed, standing));
+    let taken = |problem: &str| {
+        refuse(
+            ErrorCode::Forbidden,
+            &binding::refusal(sub, &user, &format!("{spelled}{problem}")),
+            TAKEN,
+        )
+    };
     if let Some(problem) = standing.obstacle {
         return Err(taken(problem));
     }
-    let remedy = "`roost sign-in release` lets the next sign-in have it";
-    if standing.is_in_use && provider.user_claim.is_none() && !standing.record.is_released {
-        // The same account may just have signed in at another node.
-        return bound().await?.ok_or_else(|| taken(&format!("which is in use; {remedy}")));
+    let is_bearer = user.as_str() == sub && service.auth.verifier.accepts_issuer(&provider.issuer);
+    // A `sub` that equals a backend's ID is more likely a coincidence.
+    let is_meant = provider.user_claim.is_some()
+        || standing.is_imported
+        || standing.record.is_released
+        || is_bearer && standing.predates_bindings;
+    let problem = binding::obstacle((&user, &standing), is_bearer, service.unix_ms())
+        .or((standing.is_in_use && !is_meant).then_some("which is in use"))
+        .or(is_ambiguous.then_some("which is one of several such users"));
+    if problem.is_none() {
+        record::commit(service, &user, SignInChange::Bind(account)).await?;
     }
-    record::commit(service, &user, SignInChange::Bind(account)).await?;
-    bound().await?.ok_or_else(|| taken(&format!("which another account has; {remedy}")))
+    // The same account may just have signed in at another node.
+    let problem = problem.unwrap_or("which another account has");
+    bound().await?.ok_or_else(|| taken(&binding::with_remedy(problem)))
 }
 
 pub(super) async fn sign_in(
@@ -156,7 +178,7 @@ pub(super) async fn sign_in(
         user,
         device,
         method: SignInMethod::Provider,
-        issuers: Vec::new(),
+        provenance: Provenance::default(),
         expires_at_ms,
     };
     let signed_in = session.sign(service, now_ms).await?;
@@ -197,14 +219,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-
-    #[test]
-    fn the_hash_of_an_account_does_not_change() {
-        assert_eq!(
-            account_of("https://id.example", "ann"),
-            0xef5e_352d_5603_301c_9ea6_0c40_ad0a_12be
-        );
-    }
 
     #[test]
     fn groups_are_a_list_or_one_text_and_may_be_nested() {

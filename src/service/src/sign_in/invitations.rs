@@ -1,13 +1,15 @@
 //! Invitations: links that sign one device in, once. A link's secret names its user, whose record has the hash of it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use roost_api::Removed;
-use roost_api::sign_in::{Invitation, Invitations, Invitee, NewInvitations, SignedIn};
-use roost_config::auth::{LEEWAY_MS, Rights, SignInMethod};
+use roost_api::sign_in::{
+    ExistingUser, Invitation, Invitations, Invitee, NewInvitations, SignedIn,
+};
+use roost_config::auth::{LEEWAY_MS, Provenance, Rights, SignInMethod};
 use roost_config::quote::excerpt;
 use roost_protocol::limits::MAX_NAME_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode, build};
@@ -16,7 +18,7 @@ use roost_storage::version;
 
 use super::record::{self, Open, Record};
 use super::session::{self, INVITED_SESSION_MS, Session};
-use super::{hash_text, list, newcomer, random_text, refuse, settings};
+use super::{binding, hash_text, list, newcomer, random_text, refuse, settings, spelling};
 use crate::convert::user_id;
 use crate::errors::{bad_request, error, field};
 use crate::limits::{MAX_INVITATIONS_PER_USER, MAX_INVITEES, check_text};
@@ -31,16 +33,18 @@ const DEVICE_LINK_MS: u64 = 15 * 60 * 1_000;
 const REPEAT_MS: u64 = 60 * 1_000;
 /// Invitations of one request that are written at a time.
 const CONCURRENCY: usize = 64;
+/// Existing users that a refusal names. A dry run has all.
+const MAX_NAMED: usize = 6;
 
 /// A person whom an administrator may invite.
 struct Checked {
     user: UserId,
     name: String,
-    /// Whether nobody has signed in as this user yet.
-    is_unused: bool,
+    /// The user's present name, if the invitation gives access to somebody's messages.
+    owner: Option<String>,
 }
 
-async fn check(service: &Service, invitee: Invitee, may_exist: bool) -> Result<Checked, ErrorBody> {
+async fn check(service: &Service, invitee: Invitee) -> Result<Checked, ErrorBody> {
     let user = field("user", user_id(&invitee.user))?;
     check_text("name", invitee.name.as_deref(), MAX_NAME_BYTES)?;
     let standing = newcomer::standing(service, &user).await?;
@@ -57,16 +61,74 @@ async fn check(service: &Service, invitee: Invitee, may_exist: bool) -> Result<C
     if is_new && invitee.user.trim() != invitee.user {
         return Err(bad_request(format!("the ID \"{shown}\" begins or ends with a space")));
     }
-    let name = invitee.name.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());
-    let name = name.or(standing.profile.name.map(String::from)).unwrap_or_else(|| user.to_string());
-    let is_unused = is_new || standing.record.unused_name == Some(hash_text(&name));
-    if !is_unused && !may_exist {
-        let message = format!(
-            "the user \"{shown}\" exists, and an invitation gives access to its messages. Choose another ID, or confirm that it is the same person (--existing)"
-        );
-        return Err(error(ErrorCode::AlreadyExists, message));
+    if !standing.is_in_use
+        && let Some((other, _)) = spelling::namesakes(service, &user).await?.first()
+    {
+        return Err(bad_request(format!(
+            "the ID \"{shown}\" differs only in letter case from the user \"{}\"; for the same person write it like that, and otherwise choose another ID",
+            excerpt(other.as_str())
+        )));
     }
-    Ok(Checked { user, name, is_unused })
+    let present_name = standing.profile.name.map_or_else(|| user.to_string(), String::from);
+    let name = invitee.name.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());
+    let name = name.unwrap_or_else(|| present_name.clone());
+    let is_repeat = standing.record.unused_name == Some(hash_text(&name))
+        && !standing.has_signed_in
+        && standing.binding.is_none();
+    Ok(Checked { user, name, owner: (!is_new && !is_repeat).then_some(present_name) })
+}
+
+/// Checks all people of a request.
+async fn check_all(service: &Service, people: Vec<Invitee>) -> Result<Vec<Checked>, ErrorBody> {
+    let (mut checked, mut spellings) = (Vec::<Checked>::new(), BTreeMap::<_, Vec<usize>>::new());
+    for invitee in people {
+        let person = check(service, invitee).await?;
+        let earlier = spellings.entry(person.user.as_str().to_lowercase()).or_default();
+        for other in earlier.iter().map(|index| &checked[*index]) {
+            let (first, second) = (excerpt(other.user.as_str()), excerpt(person.user.as_str()));
+            if other.user == person.user {
+                return Err(bad_request(format!("the ID \"{first}\" is given twice")));
+            }
+            // A backend may have made two such users.
+            if other.owner.is_none() || person.owner.is_none() {
+                return Err(bad_request(format!(
+                    "the IDs \"{first}\" and \"{second}\" differ only in letter case"
+                )));
+            }
+        }
+        earlier.push(checked.len());
+        checked.push(person);
+    }
+    Ok(checked)
+}
+
+/// The refusal of users who exist, and whom the request has not confirmed.
+fn unconfirmed(existing: &[ExistingUser]) -> ErrorBody {
+    let describe = |ExistingUser { user, name, new_name, .. }: &ExistingUser| {
+        format!(
+            "\"{}\" (now \"{}\", invited as \"{}\")",
+            excerpt(user),
+            excerpt(name),
+            excerpt(new_name)
+        )
+    };
+    let mut named = existing.iter().take(MAX_NAMED).map(describe).collect::<Vec<_>>().join(", ");
+    if existing.len() > MAX_NAMED {
+        named = format!("{named} and {} more", existing.len() - MAX_NAMED);
+    }
+    let message = format!(
+        "an invitation gives access to its user's messages, and these users exist: {named}. Choose another ID, or confirm each that is the same person (--confirm ID)"
+    );
+    error(ErrorCode::AlreadyExists, message)
+}
+
+/// Binds a user who has signed in with an invitation of release 0.1.5, before a change of the record forgets that.
+async fn keep_binding(service: &Service, user: &UserId) -> Result<(), ErrorBody> {
+    let (_, record) = record::read(service, user).await?;
+    if record.is_invited(u64::MAX) && !record.is_released {
+        binding::bind_invited(service, user).await?;
+    }
+    Ok(())
 }
 
 /// Stores an invitation with a new secret, and returns its link.
@@ -78,6 +140,7 @@ async fn add(
 ) -> Result<Invitation, ErrorBody> {
     let random = URL_SAFE_NO_PAD.encode(rand::random::<[u8; 16]>());
     let secret = format!("{}.{random}", URL_SAFE_NO_PAD.encode(user.as_str()));
+    keep_binding(service, user).await?;
     record::change(service, user, |record| {
         prepare(record);
         let excess = (record.invitations.len() + 1).saturating_sub(MAX_INVITATIONS_PER_USER);
@@ -92,11 +155,13 @@ async fn add(
 
 /// An invitation that the caller makes at this time, without its secret.
 fn open(by: &Authenticated, now_ms: u64, valid_ms: u64) -> Open {
+    let Provenance { keys, issuers } = by.provenance(now_ms);
     Open {
         secret: String::new(),
         created_at_ms: now_ms,
         expires_at_ms: now_ms + valid_ms,
-        issuers: by.issuers_of_offspring(now_ms),
+        issuers,
+        keys,
         method: SignInMethod::Invitation,
         from: None,
         session_ends_ms: None,
@@ -136,21 +201,34 @@ impl Service {
             return Err(error(ErrorCode::TooLarge, message));
         }
         let (now_ms, url) = self.begin_invitation(by, default_url).await?;
-        let (mut checked, mut users) = (Vec::new(), BTreeSet::new());
-        for invitee in people {
-            if !users.insert(invitee.user.clone()) {
-                return Err(bad_request(format!(
-                    "the ID \"{}\" is given twice",
-                    excerpt(&invitee.user)
-                )));
-            }
-            checked.push(check(self, invitee, request.existing).await?);
+        let checked = check_all(self, people).await?;
+        // With one person, the request itself names the user.
+        let confirms_all = request.existing && checked.len() == 1;
+        let confirmed = BTreeSet::from_iter(request.confirmed);
+        let existing = checked.iter().filter_map(|it| {
+            let name = it
+                .owner
+                .clone()
+                .filter(|_| !confirms_all && !confirmed.contains(it.user.as_str()))?;
+            Some(build!(ExistingUser {
+                user: it.user.to_string(),
+                name,
+                new_name: it.name.clone()
+            }))
+        });
+        let existing: Vec<_> = existing.collect();
+        if request.dry_run {
+            return Ok(build!(Invitations { existing }));
+        }
+        if !existing.is_empty() {
+            return Err(unconfirmed(&existing));
         }
         let (open, url) = (&open(by, now_ms, INVITATION_MS), url.as_str());
-        let invite = |Checked { user, name, is_unused }| async move {
-            let unused_name = is_unused.then(|| hash_text(&name));
-            let mut invitation =
-                add(self, (&user, url), open, |it| it.unused_name.clone_from(&unused_name)).await?;
+        let invite = |Checked { user, name, owner }| async move {
+            let unused_name = owner.is_none().then(|| hash_text(&name));
+            let prepare =
+                |it: &mut Record| (it.unused_name, it.is_released) = (unused_name.clone(), false);
+            let mut invitation = add(self, (&user, url), open, prepare).await?;
             newcomer::set_name(self, &user, &name).await?;
             invitation.name = name;
             Ok::<_, ErrorBody>(invitation)
@@ -185,6 +263,7 @@ impl Service {
     /// Ends a user's open invitations.
     pub async fn cancel_invitations(&self, _: &Admin, user: &str) -> Result<Removed, ErrorBody> {
         let user = newcomer::existing_user(self, user).await?;
+        keep_binding(self, &user).await?;
         let cancel = |it: &mut Record| {
             it.invitations.clear();
             Ok(Removed { deleted: true })
@@ -222,7 +301,18 @@ pub(super) async fn redeem(
         // An administrator's invitation comes from no device, so only a sign-out of all ends it.
         let none = DeviceId::new("invitation").expect("a short name");
         let made_by = (&user, Some(open.from.as_ref().unwrap_or(&none)));
-        session::check_access(service, made_by, Rights::User, (open.created_at_ms, &open.issuers))?;
+        session::check_access(
+            service,
+            made_by,
+            Rights::User,
+            (open.created_at_ms, open.provenance()),
+        )?;
+        if open.used_by.is_some() {
+            // A repeat does not undo the device's sign-out.
+            let used =
+                ((open.expires_at_ms - REPEAT_MS).max(open.created_at_ms), open.provenance());
+            session::check_access(service, (&user, Some(&device)), Rights::User, used)?;
+        }
         service
             .settings
             .get()
@@ -233,9 +323,10 @@ pub(super) async fn redeem(
         open.expires_at_ms = open.expires_at_ms.min(now_ms + REPEAT_MS);
         Ok(open.clone())
     });
-    let Open { method, issuers, session_ends_ms, .. } = open.await?;
-    let expires_at_ms = session_ends_ms.unwrap_or(now_ms + INVITED_SESSION_MS);
-    let session = Session { user, device, method, issuers, expires_at_ms };
+    let open = open.await?;
+    let expires_at_ms = open.session_ends_ms.unwrap_or(now_ms + INVITED_SESSION_MS);
+    let session =
+        Session { user, device, method: open.method, provenance: open.provenance(), expires_at_ms };
     let signed_in = session.sign(service, now_ms).await?;
     newcomer::join_groups(
         service,

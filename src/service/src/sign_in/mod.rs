@@ -4,12 +4,16 @@
 //! tokens, so the provider is not needed afterwards.
 //!
 //! [`settings`] has the configuration, [`oidc`] talks to the provider, and [`accounts`] decides which user its account is.
+//! [`bearer`] does that for the tokens of `token_jwks`, both by the rules of [`binding`]. [`spelling`] finds an ID in another letter case.
 //! [`invitations`] makes and redeems links, also for a [`list`]. [`newcomer`] gives a person a name and groups, and [`session`]
 //! serves one who has signed in.
 
 mod settings;
 mod oidc;
+mod binding;
 mod accounts;
+mod bearer;
+mod spelling;
 mod record;
 mod invitations;
 mod list;
@@ -27,7 +31,8 @@ use roost_storage::model::UserId;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
 
-pub(crate) use self::settings::{bypass_warning, stored_url};
+pub(crate) use self::binding::has_account;
+pub(crate) use self::settings::{ProviderTerms, cached_part};
 use crate::Service;
 use crate::convert::device_id;
 use crate::errors::{bad_request, error, field};

@@ -19,6 +19,8 @@ use crate::requests::backend::unique_key;
 
 /// A user with more conversations than this counts as in use, without reading them all.
 const MAX_CONVERSATIONS: usize = 100;
+/// The default device of `roost tail`.
+const TAIL_DEVICE: &str = "cli";
 
 /// What the cluster has under a user ID.
 pub(super) struct Standing {
@@ -26,6 +28,13 @@ pub(super) struct Standing {
     pub(super) obstacle: Option<&'static str>,
     /// Whether somebody has used it. Others' messages to an unknown ID do not count, or anybody could block it.
     pub(super) is_in_use: bool,
+    /// Whether somebody has connected as this user, other than with the command line.
+    pub(super) has_signed_in: bool,
+    /// Whether that began when the tokens of `token_jwks` were not yet bound.
+    pub(super) predates_bindings: bool,
+    pub(super) binding: Option<u128>,
+    pub(super) has_account: bool,
+    pub(super) is_imported: bool,
     pub(super) has_conversations: bool,
     pub(super) is_suspended: bool,
     pub(super) profile: Profile,
@@ -33,33 +42,48 @@ pub(super) struct Standing {
 }
 
 pub(super) async fn standing(service: &Service, user: &UserId) -> Result<Standing, ErrorBody> {
+    let (_, record) = record::read(service, user).await?;
+    let hooks = service.cluster.store().feed().webhooks;
+    let is_bot = hooks.iter().any(|(_, hook)| hook.settings.user.as_ref() == Some(user));
     let (id, now_ms) = (user.clone(), service.unix_ms());
     let read = service.reads.view(move |view| {
+        let obstacle = if view.deleted_to_ms(&id)? == Some(u64::MAX) {
+            Some("which was deleted; `roost user restore` allows it again")
+        } else if is_bot {
+            Some("which is a bot")
+        } else if id.as_str().starts_with(COMMAND_LINE) || demo_users::name(&id).is_some() {
+            Some("which Roost uses itself")
+        } else {
+            None
+        };
         let profile = view.metadata(&MetadataKey::User(id.clone()))?;
         let (conversations, more) = view.conversations(&id, None, MAX_CONVERSATIONS, now_ms)?;
         // Writing marks as read too, also by a backend or an import.
         let has_read = more || conversations.iter().any(|it| it.read > 0);
-        let was_here =
-            has_read || view.last_seen_ms(&id)?.is_some() || view.binding(&id)?.is_some();
-        let is_deleted = view.deleted_to_ms(&id)? == Some(u64::MAX);
-        let is_suspended = view.access(&id)?.suspended_at_ms.is_some();
-        Ok((profile, was_here, !conversations.is_empty(), is_deleted, is_suspended))
+        let (was_seen, devices) = (view.last_seen_ms(&id)?.is_some(), view.devices(&id)?);
+        let is_operators = !devices.is_empty()
+            && devices.iter().all(|(it, _)| it.is_passive() || it.as_str() == TAIL_DEVICE);
+        // After the devices, since an account is bound before it connects.
+        let binding = view.binding(&id)?;
+        Ok(Standing {
+            obstacle,
+            is_in_use: has_read
+                || was_seen
+                || binding.is_some()
+                || profile.is_some()
+                || record.unused_name.is_some(),
+            has_signed_in: was_seen && !is_operators,
+            predates_bindings: view.predates_bindings(&id)?,
+            binding,
+            has_account: super::has_account(view, &id)?,
+            is_imported: view.has_imported_profile(&id)?.is_some(),
+            has_conversations: !conversations.is_empty(),
+            is_suspended: view.access(&id)?.suspended_at_ms.is_some(),
+            profile: profile.and_then(|it| decode_profile(&it)).unwrap_or_default(),
+            record,
+        })
     });
-    let (profile, was_here, has_conversations, is_deleted, is_suspended) = read.await?;
-    let (_, record) = record::read(service, user).await?;
-    let hooks = service.cluster.store().feed().webhooks;
-    let obstacle = if is_deleted {
-        Some("which was deleted; `roost user restore` allows it again")
-    } else if hooks.iter().any(|(_, hook)| hook.settings.user.as_ref() == Some(user)) {
-        Some("which is a bot")
-    } else if user.as_str().starts_with(COMMAND_LINE) || demo_users::name(user).is_some() {
-        Some("which Roost uses itself")
-    } else {
-        None
-    };
-    let is_in_use = was_here || profile.is_some() || record.unused_name.is_some();
-    let profile = profile.and_then(|it| decode_profile(&it)).unwrap_or_default();
-    Ok(Standing { obstacle, is_in_use, has_conversations, is_suspended, profile, record })
+    read.await
 }
 
 /// A user whom an administrator has named.

@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use roost_cluster::SubmitError;
-use roost_config::auth::{Issuer, SignInMethod};
+use roost_config::auth::{Issuer, KeyHash, Provenance, SignInMethod};
 use roost_protocol::ErrorBody;
 use roost_storage::command::{Command, Rejection};
+use roost_storage::limits::MAX_NOTE_BYTES;
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::users::SignInChange;
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,15 @@ pub(super) struct Record {
     pub(super) is_released: bool,
 }
 
+impl Record {
+    /// Whether an invitation is open, or may have been used. Release 0.1.5 left no other trace of that.
+    pub(super) fn is_invited(&self, now_ms: u64) -> bool {
+        let counts =
+            |it: &Open| it.expires_at_ms > now_ms || it.used_by.is_some() || it.from.is_some();
+        self.invitations.iter().any(|it| it.method == SignInMethod::Invitation && counts(it))
+    }
+}
+
 /// An invitation that has not ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Open {
@@ -36,6 +46,9 @@ pub(super) struct Open {
     pub(super) expires_at_ms: u64,
     /// The tokens whose revocation ends it, and the token that it gives.
     pub(super) issuers: Vec<Issuer>,
+    /// The same for the keys of those tokens.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) keys: Vec<KeyHash>,
     pub(super) method: SignInMethod,
     /// The user's device that made it.
     pub(super) from: Option<DeviceId>,
@@ -43,6 +56,12 @@ pub(super) struct Open {
     pub(super) session_ends_ms: Option<u64>,
     /// The attempt that has used it.
     pub(super) used_by: Option<String>,
+}
+
+impl Open {
+    pub(super) fn provenance(&self) -> Provenance {
+        Provenance { keys: self.keys.clone(), issuers: self.issuers.clone() }
+    }
 }
 
 /// A user's record as this node has it: its bytes, and their meaning.
@@ -83,6 +102,10 @@ pub(super) async fn change<R>(
         let now_ms = service.unix_ms();
         record.invitations.retain(|it| it.expires_at_ms > now_ms);
         let output = change(&mut record)?;
+        // Invitations that depend on many keys are long.
+        while record.invitations.len() > 1 && encode(&record)?.len() > MAX_NOTE_BYTES {
+            record.invitations.remove(0);
+        }
         let new = (record != Record::default()).then(|| encode(&record)).transpose()?;
         if old == new || commit(service, user, SignInChange::Invitations { old, new }).await? {
             return Ok(output);
@@ -92,7 +115,7 @@ pub(super) async fn change<R>(
 
 #[cfg(test)]
 mod tests {
-    use roost_storage::limits::{MAX_ID_BYTES, MAX_NOTE_BYTES};
+    use roost_storage::limits::MAX_ID_BYTES;
 
     use super::super::hash_text;
     use super::*;
@@ -112,6 +135,7 @@ mod tests {
             created_at_ms: ms,
             expires_at_ms: ms,
             issuers: vec![(u64::MAX, ms).into(); 3],
+            keys: vec![serde_json::from_value(u64::MAX.into()).unwrap(); 2],
             method: SignInMethod::Invitation,
             from: Some("d".repeat(MAX_ID_BYTES).parse().unwrap()),
             session_ends_ms: Some(ms),

@@ -3,16 +3,17 @@
 use roost_api::Deleted;
 use roost_api::sign_in::{OwnDevice, OwnDevices, SignedIn};
 use roost_api::users::MAX_TOKEN_TTL_S;
-use roost_config::auth::{Grant, Identity, Issuer, KeyError, Rights, SignInMethod};
+use roost_config::auth::{Grant, Identity, KeyError, Provenance, Rights, SignInMethod};
 use roost_protocol::{ErrorBody, ErrorCode, build};
-use roost_storage::model::{DeviceId, UserId};
+use roost_storage::command::Command;
+use roost_storage::model::{DeviceId, DeviceKind, UserId};
 
-use super::refuse;
 use super::settings::DEFAULT_SESSION_S;
+use super::{binding, refuse};
 use crate::convert::device_id;
 use crate::devices::device_kind_out;
 use crate::errors::error;
-use crate::{Authenticated, Lease, Service, signers};
+use crate::{Authenticated, Lease, Service, notifications, signers};
 
 /// How long an invited device stays signed in without being used, in milliseconds.
 pub(super) const INVITED_SESSION_MS: u64 = MAX_TOKEN_TTL_S * 1_000;
@@ -22,7 +23,7 @@ pub(super) struct Session {
     pub(super) user: UserId,
     pub(super) device: DeviceId,
     pub(super) method: SignInMethod,
-    pub(super) issuers: Vec<Issuer>,
+    pub(super) provenance: Provenance,
     pub(super) expires_at_ms: u64,
 }
 
@@ -31,7 +32,7 @@ pub(super) fn check_access(
     service: &Service,
     (user, device): (&UserId, Option<&DeviceId>),
     rights: Rights,
-    (issued_at_ms, issuers): (u64, &[Issuer]),
+    (issued_at_ms, provenance): (u64, Provenance),
 ) -> Result<Lease, ErrorBody> {
     let identity = Identity {
         user: user.clone(),
@@ -40,7 +41,7 @@ pub(super) fn check_access(
         expires_at_ms: u64::MAX,
         issued_at_ms: Some(issued_at_ms),
     };
-    let lease = Lease::new(service.auth.verifier.vouch_for(identity, issuers.to_vec()));
+    let lease = Lease::new(service.auth.verifier.vouch_for(identity, provenance));
     match lease.check_for_change(service) {
         Err(why) if why.code == ErrorCode::Unauthorized => {
             let why = format!("the user {:?}: {}", user.as_str(), why.message);
@@ -60,18 +61,30 @@ fn signing_error(why: &KeyError) -> ErrorBody {
 }
 
 impl Session {
-    /// The token. A read barrier must have followed `now_ms`, so that no earlier sign-out is missed.
+    /// Registers the device, so that it can be signed out before it connects, and returns the token. A read barrier must have
+    /// followed `now_ms`, so that no earlier sign-out is missed.
     pub(super) async fn sign(&self, service: &Service, now_ms: u64) -> Result<SignedIn, ErrorBody> {
-        let Self { user, device, method, issuers, expires_at_ms } = self;
-        check_access(service, (user, Some(device)), Rights::User, (now_ms, issuers))?;
+        let Self { user, device, method, provenance, expires_at_ms } = self;
+        check_access(service, (user, Some(device)), Rights::User, (now_ms, provenance.clone()))?;
+        if *method == SignInMethod::Invitation {
+            binding::bind_invited(service, user).await?;
+        }
+        if service.reads.device(user, device)?.is_none() {
+            let (user, device, kind) = (user.clone(), device.clone(), DeviceKind::Web);
+            service.commit(Command::RegisterDevice { user, device, kind }).await?;
+        }
         let ttl_s = expires_at_ms.saturating_sub(now_ms) / 1_000;
         let grant =
             Grant { user: user.clone(), device: Some(device.clone()), rights: Rights::User, ttl_s };
         let signer = signers::signer(service).await?;
-        let token = signer.mint_for_person(&grant, (*method, issuers.clone()), now_ms);
+        let token = signer.mint_for_person(&grant, (*method, provenance.clone()), now_ms);
+        let token = token.map_err(|why| signing_error(&why))?;
+        if let Ok(credential) = service.auth.verifier.credential_at(&token, now_ms) {
+            notifications::access::renew(service, &credential, device).await;
+        }
         Ok(build!(SignedIn {
             user: user.to_string(),
-            token: token.map_err(|why| signing_error(&why))?,
+            token,
             expires_at_ms: (now_ms / 1_000 + ttl_s) * 1_000,
             renewable: *method == SignInMethod::Invitation
         }))
@@ -85,7 +98,8 @@ pub(super) async fn for_console(
     now_ms: u64,
 ) -> Result<SignedIn, ErrorBody> {
     let signer = signers::signer(service).await?;
-    let parent = check_access(service, (&user, None), Rights::Admin, (now_ms, &[]))?;
+    let parent =
+        check_access(service, (&user, None), Rights::Admin, (now_ms, Provenance::default()))?;
     let grant = Grant { user, device: None, rights: Rights::Admin, ttl_s: DEFAULT_SESSION_S };
     Ok(build!(SignedIn {
         user: grant.user.to_string(),
@@ -112,9 +126,9 @@ impl Service {
         let now_ms = self.unix_ms();
         self.read_barrier().await?;
         by.check_for_change(self)?;
-        let (user, issuers) = (by.user.clone(), by.issuers().to_vec());
+        let (user, provenance) = (by.user.clone(), by.provenance(now_ms));
         let expires_at_ms = now_ms + INVITED_SESSION_MS;
-        Session { user, device: device.clone(), method, issuers, expires_at_ms }
+        Session { user, device: device.clone(), method, provenance, expires_at_ms }
             .sign(self, now_ms)
             .await
     }

@@ -43,9 +43,31 @@ pub(super) async fn fresh(service: &Service) -> Result<Option<Stored>, ErrorBody
     stored(service, &metadata_key())
 }
 
-/// The configured address, as this node has it.
-pub(crate) fn stored_url(service: &Service) -> Result<Option<String>, ErrorBody> {
-    Ok(stored::<Stored>(service, &metadata_key())?.map(|it| it.settings.url))
+/// Whom the provider admits to the chat, and for how long.
+#[derive(Debug)]
+pub(crate) struct ProviderTerms {
+    pub(super) issuer: String,
+    pub(super) client_id: String,
+    pub(super) users: Vec<String>,
+    pub(super) groups_claim: String,
+    pub(crate) session_ms: u64,
+}
+
+/// The configured address and the provider's terms, as this node has them.
+pub(crate) fn cached_part(
+    service: &Service,
+) -> Result<(Option<String>, Option<ProviderTerms>), ErrorBody> {
+    let Some(Stored { settings, .. }) = stored(service, &metadata_key())? else {
+        return Ok((None, None));
+    };
+    let terms = settings.provider.map(|provider| ProviderTerms {
+        issuer: provider.issuer,
+        client_id: provider.client_id,
+        users: provider.users,
+        groups_claim: provider.groups_claim.unwrap_or_default(),
+        session_ms: provider.session_s.unwrap_or(DEFAULT_SESSION_S) * 1_000,
+    });
+    Ok((Some(settings.url), terms))
 }
 
 impl Stored {
@@ -69,7 +91,6 @@ impl Stored {
         let mut advice = advice_for(service, &self.settings.url)?;
         if let Some(provider) = &mut self.settings.provider {
             provider.client_secret = None;
-            advice.extend(bypass(service, provider));
             advice.extend(unencrypted_host(&provider.issuer).map(|host| {
                 format!("{host} is reached without TLS, so whoever can change that traffic can sign in as anybody")
             }));
@@ -87,21 +108,6 @@ pub(super) fn advice_for(service: &Service, url: &str) -> Result<Vec<String>, Er
     let directory =
         "people cannot find each other by name until you run `roost policy directory=anyone`";
     Ok(plain.into_iter().chain(is_off.then(|| directory.to_owned())).collect())
-}
-
-/// A warning if this node accepts the provider's ID tokens directly, whatever groups their accounts are in.
-fn bypass(service: &Service, provider: &SignInProvider) -> Option<String> {
-    let is_accepted = !service.options.token_jwks.is_empty()
-        && service.auth.verifier.accepts_client(&provider.issuer, &provider.client_id);
-    is_accepted.then(|| {
-        "token_jwks accepts the ID tokens of the sign-in's client, so accounts outside its groups can connect".to_owned()
-    })
-}
-
-/// [`bypass`] for the settings as this node has them.
-pub(crate) fn bypass_warning(service: &Service) -> Option<String> {
-    let found: Stored = stored(service, &metadata_key()).ok()??;
-    bypass(service, &found.settings.provider?)
 }
 
 /// An address as a browser's origin.

@@ -51,7 +51,9 @@ fn check_issued_after(revoked_ms: Option<u64>, issued_at_ms: Option<u64>) -> Res
         (None, _) => Ok(()),
         (Some(to_ms), Some(issued_at_ms)) if issued_at_ms > to_ms => Ok(()),
         (Some(_), Some(_)) => refuse("the token was revoked by a sign-out"),
-        (Some(_), None) => refuse("there was a sign-out, so the token needs an `iat` claim"),
+        (Some(_), None) => refuse(
+            "there was a sign-out, so the token needs an `iat` claim that is not ahead of the cluster's clock",
+        ),
     }
 }
 
@@ -139,8 +141,8 @@ impl Reads {
 
     /// Like [`Self::check_access`], for a token that is presented now, with the connecting device, if any.
     ///
-    /// A token that names no device may belong to a signed-out one, so it keeps working only where it may already be in
-    /// use: on registered devices.
+    /// A token that names no device may belong to a signed-out one, so it opens nothing after that. The other devices'
+    /// connections stay open.
     pub(crate) fn check_token(
         &self,
         token: &Identity,
@@ -149,16 +151,12 @@ impl Reads {
         let Identity { user, issued_at_ms, .. } = token;
         self.check_access(user, device.or(token.device.as_ref()), *issued_at_ms)?;
         let is_user_token = device.is_some() || token.rights == Rights::User;
-        let Some(issued_at_ms) = issued_at_ms.filter(|_| is_user_token && token.device.is_none())
-        else {
+        if !is_user_token || token.device.is_some() {
             return Ok(());
-        };
-        let signed_out_ms = self.read_inline(|view| view.access(user))?.device_signed_out_ms;
-        if signed_out_ms.is_some_and(|to_ms| issued_at_ms <= to_ms)
-            && device.map(|device| self.device(user, device)).transpose()?.flatten().is_none()
-        {
-            return refuse("a device was signed out, so a new device needs a new token");
         }
-        Ok(())
+        let signed_out_ms = self.read_inline(|view| view.access(user))?.device_signed_out_ms;
+        check_issued_after(signed_out_ms, *issued_at_ms).or_else(|_| {
+            refuse("a device was signed out, so a token without `device` needs a later `iat`")
+        })
     }
 }

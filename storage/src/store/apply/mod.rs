@@ -118,6 +118,7 @@ pub(crate) fn activate(tx: &mut Tx<'_>, version: u32) -> Result<Reply, Refusal> 
     crate::files::gc_index::begin_migration(tx, version)?;
     crate::files::protection::begin_migration(tx, version)?;
     crate::members::consent::forget_cached_senders(tx);
+    crate::users::sign_in::begin_bindings(tx, version)?;
     let state = &mut tx.ledger.state;
     if version >= version::OWN_REVOCATIONS
         && state.since(version::CONDITIONS)

@@ -134,3 +134,10 @@ pub(super) fn sign_in() -> Command {
         roost_storage::users::SignInChange::Invitations { old: None, new: Some("{}".into()) };
     Command::SignIn { user: user("bob"), change }
 }
+
+#[test]
+fn a_push_token_with_its_access_keeps_its_bytes() {
+    let (device, token, access) = ("d".parse().unwrap(), "t".into(), "{}".into());
+    let change = roost_storage::users::SignInChange::Push { device, token, access };
+    assert_eq!(roost_storage::codec::encode(&change), b"\x01\x03\x01d\x01t\x02{}");
+}

@@ -201,6 +201,10 @@ fn compare_access(store: &Store, model: &Model, who: &UserId) {
         let own = (who.clone(), device.clone());
         let found = store.view(|view| view.signed_out_ms(who, &device)).unwrap();
         assert_eq!(found.as_ref(), expected.signed_out.get(&own), "sign-out of {own:?}");
+        let key = MetadataKey::Device(who.clone(), device.clone());
+        let access = model.metadata().get(&key).and(model.sign_ins.push_access.get(&key));
+        let found = store.view(|view| view.push_access(who, &device)).unwrap();
+        assert_eq!(found.as_ref(), access, "access of the push token of {own:?}");
         if let Some(record) =
             model.metadata().get(&MetadataKey::Device(who.clone(), device.clone()))
         {

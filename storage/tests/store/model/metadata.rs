@@ -87,6 +87,7 @@ impl Model {
             self.uploads.profiles.remove(user);
             self.report_profile(user, value.as_ref());
         }
+        self.sign_ins.push_access.remove(&key);
         if self.links.supports_media {
             self.metadata.times.insert(key.clone(), self.now_ms);
         }

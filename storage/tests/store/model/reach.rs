@@ -71,6 +71,7 @@ impl Model {
     pub(super) fn upgrade_access(&mut self, version: u32) {
         self.access_state.has_admins |= version >= version::ADMIN_ACCESS;
         self.governed.consents.is_supported |= version >= version::SAFE_DEFAULTS;
+        self.sign_ins.has_push_access |= version >= version::SAFE_DEFAULTS;
         if version >= version::SIGN_OUT
             && !std::mem::replace(&mut self.access_state.is_supported, true)
         {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::limits::MAX_NOTE_BYTES;
 use roost_storage::model::UserId;
+use roost_storage::store::MetadataKey;
 use roost_storage::users::SignInChange;
 
 use super::{Model, too_large, unsupported_version};
@@ -14,11 +15,15 @@ use super::{Model, too_large, unsupported_version};
 pub(crate) struct SignIns {
     pub(crate) bindings: BTreeMap<UserId, u128>,
     pub(crate) invitations: BTreeMap<UserId, Bytes>,
+    pub(super) has_push_access: bool,
+    /// By the key of a push token. It counts while that exists.
+    pub(crate) push_access: BTreeMap<MetadataKey, Bytes>,
 }
 
 impl Model {
     pub(super) fn sign_in(&mut self, user: UserId, change: SignInChange) -> Outcome {
-        if !self.access_state.has_admins {
+        let is_push = matches!(change, SignInChange::Push { .. });
+        if !self.access_state.has_admins || is_push && !self.sign_ins.has_push_access {
             return Err(unsupported_version());
         }
         self.check_exist([&user])?;
@@ -44,6 +49,14 @@ impl Model {
                     self.users.entry(user.clone()).or_default();
                     self.sign_ins.invitations.insert(user, new);
                 }
+            }
+            SignInChange::Push { device, token, access } => {
+                if access.len() > MAX_NOTE_BYTES {
+                    return Err(too_large());
+                }
+                let key = MetadataKey::Device(user, device);
+                self.set_metadata(key.clone(), Some(token))?;
+                self.sign_ins.push_access.insert(key, access);
             }
             other => panic!("the model lacks {other:?}"),
         }

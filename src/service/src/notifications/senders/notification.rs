@@ -5,6 +5,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::notifications::access::SIGN_IN_REQUIRED;
+
+/// What a device shows whose sign-in has run out.
+const SIGN_IN_TEXT: &str = "Sign in to see your new messages";
 /// How long a push service keeps a notification for a device that is offline, in seconds.
 const MAX_TTL_S: u64 = 7 * 24 * 60 * 60;
 /// The fields that may be long, in the order in which they are shortened.
@@ -26,6 +30,7 @@ impl Notification {
     pub(super) fn new(event: Value, text: &str, left_ms: Option<u64>) -> Self {
         let mut fields = if let Value::Object(fields) = event { fields } else { Map::new() };
         fields.retain(|name, _| !["token", "service", "kind"].contains(&name.as_str()));
+        let text = if fields.contains_key(SIGN_IN_REQUIRED) { SIGN_IN_TEXT } else { text };
         let ttl_s = left_ms.map_or(MAX_TTL_S, |ms| (ms / 1_000).min(MAX_TTL_S));
         Self { fields, text: text.to_owned(), ttl_s }
     }

@@ -22,6 +22,7 @@ use super::transport::{Failure, Transport};
 use crate::Service;
 use crate::errors::{bad_request, submit_error};
 use crate::limits::{MAX_PUSH_AGE_MS, MAX_PUSH_RETRIES};
+use crate::notifications::access::Judge;
 use crate::notifications::badges::{self, Badges};
 use crate::notifications::grace::Grace;
 use crate::notifications::push::{Notice, PushToken, RECONNECT_GRACE, Style};
@@ -151,6 +152,7 @@ impl Task<'_> {
         Ok(Scanner {
             source: Source::Feed(self.service.cluster.store().feed()),
             style: Style::showing(preview, context, &active::load(self.service)?.policies, true),
+            judge: Judge::new(self.service)?,
             sender: Some(self.name.to_owned()),
             now_ms: self.service.cluster.unix_ms(),
         })
