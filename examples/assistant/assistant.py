@@ -41,6 +41,7 @@ async def generate(turns: list[dict[str, str]]) -> AsyncIterator[str]:
 async def answer(message: Message) -> AsyncIterator[str | Update]:
     """Runs for each question, and again when its sender asks for another answer."""
     yield Update(status="Searching the handbook")
+    await bot.client.read(message.conversation, message.seq)
     page = await bot.client.history(message.conversation, before=message.seq + 1, limit=20)
     turns = [
         {"role": "assistant" if one.sender == "assistant" else "user", "content": one.text}

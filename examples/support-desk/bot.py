@@ -29,6 +29,7 @@ async def answer(message: Message) -> AsyncIterator[str]:
     """Streams the yielded text to the members as one message."""
     chat = await bot.client.conversation(message.conversation)
     if message.sender == chat.data.get("customer") and chat.member_count == 2:
+        await bot.client.read(message.conversation, message.seq)
         async for piece in generate(message.text, chat.data["order"], chat.data["status"]):
             yield piece
 

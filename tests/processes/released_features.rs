@@ -208,13 +208,13 @@ fn assert_logout_keys_work(cluster: &Cluster, stored: &Path) {
 }
 
 /// The cluster has its erasure setting, and the node knows its last pass until the next one is due.
-fn assert_erasure_is_remembered(cluster: &Cluster, stored: &Path, engine: &str) {
+fn assert_erasure_is_remembered(cluster: &Cluster, stored: &Path) {
     let recorded = read_json(&stored.join("erasure.json"));
     let found = cluster.admin_request(0, "GET", "/v1/erasure", &Value::Null);
     for name in ["deadline_ms", "requested_ms"] {
         assert_eq!(found[name], recorded[name], "{name}");
     }
-    if engine == "sled" {
+    if recorded["tables_skipped"] == true {
         // The release's pass left out sled's files, so it does not count.
         assert_ne!(found["erased_before_ms"], recorded["erased_before_ms"]);
     } else if now_ms() + 3_600_000 < recorded["next_pass_ms"].as_u64().unwrap() {
@@ -231,7 +231,16 @@ fn assert_relocation_is_remembered(cluster: &Cluster) {
 
 #[test]
 fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
-    for (release, engine) in recordings() {
+    open_directories(ENGINES.map(|engine| (WITH_SIGN_IN, engine)));
+}
+
+#[test]
+fn the_directories_of_earlier_releases_open_too() {
+    open_directories(recordings().filter(|(release, _)| *release != WITH_SIGN_IN));
+}
+
+fn open_directories(recordings: impl IntoIterator<Item = (&'static str, &'static str)>) {
+    for (release, engine) in recordings {
         let stored = unpack(release, engine);
         let recording = stored.path().join("latest.json");
         let mut cluster = start_with_bucket(stored.path());
@@ -246,7 +255,7 @@ fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
             assert_expired_text_is_erased(&cluster);
         }
         if is_since(release, WITH_CORRECTIONS) {
-            assert_erasure_is_remembered(&cluster, stored.path(), engine);
+            assert_erasure_is_remembered(&cluster, stored.path());
             assert_relocation_is_remembered(&cluster);
             assert_logout_keys_work(&cluster, stored.path());
             for half in ["first", "second"] {

@@ -1,4 +1,4 @@
-"""Checks that what the latest release promised still holds. Needs root, and `.ci/run releases` runs it.
+"""Checks that the latest release's promises still hold. Needs root; `.ci/run releases` runs it.
 
 Its clients read a queue with every kind of item that today's nodes write, and a long backlog of a
 large channel. Its SDKs play a script while nodes are killed. Its nodes are upgraded under load,

@@ -50,7 +50,9 @@ def write_governed(api: Api, half: str) -> list[str]:
     terms = {"recall": "backend", "attach": "admins", "leave": "backend", "slow_ms": 1}
     labels = {"label": "open", "labels": {"pia": "mine"}}
     fields = {"members": ["pia", "rob"], "key": f"case-{half}", "managed": True}
-    group = api.call("POST", "/v1/conversations", fields | labels | {"kind": "group", "terms": terms})
+    group = api.call(
+        "POST", "/v1/conversations", fields | labels | {"kind": "group", "terms": terms}
+    )
     direct = api.call("POST", "/v1/conversations", fields | {"kind": "direct", "key": f"q-{half}"})
     paths = [f"/v1/conversations/{it['conversation']}" for it in (group, direct)]
     api.call("PATCH", paths[1], {"labels": {"rob": "asked"}, "terms": {"clear": "backend"}})
@@ -58,7 +60,9 @@ def write_governed(api: Api, half: str) -> list[str]:
         api.act("pia", "send", conversation=conversation, client_id=conversation, body="draft")
     place = {"conversation": direct["conversation"], "seq": 1}
     edited = api.act("pia", "edit", **place, client_id=f"{half}-1", body="typed", version=0)
-    api.act("pia", "edit", **place, client_id=f"{half}-2", streaming=True, version=edited["version"])
+    api.act(
+        "pia", "edit", **place, client_id=f"{half}-2", streaming=True, version=edited["version"]
+    )
     api.act("pia", "edit", **place, client_id=f"{half}-3", body="again", data={"run": "2"})
     api.call("PUT", f"/v1/users/busy-{half}/limits", {"user_bytes_per_day": 123_456_789})
     return [

@@ -39,7 +39,6 @@ from harness.nodes import Cluster, Node, until
 from harness.seaweed import Seaweed
 from harness.wire import Api, Device, Json
 from launcher import suspended
-
 from released.record_access import Access, Provider, write_governed
 
 HERE = Path(__file__).resolve().parent

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import json
 from operator import itemgetter
 from typing import Any
@@ -266,3 +267,35 @@ async def case_rejoined_in_one_commit(rig: Rig) -> None:
     await rig.act(rig.peer, "send", conversation=group, body="after")
     await rig.call("sync")
     assert bodies(await rig.call("view")) == ["before", "after"]
+
+
+async def case_own_media_before_its_item(rig: Rig) -> None:
+    """A sent file is cached also if its conversation's summary arrives before its item."""
+    [group] = await rig.groups(1)
+    photo = rig.store.with_name("photo.jpg")
+    photo.write_bytes(b"pixels")
+    # The proxy takes no uploads, so slow mode holds the message until the client uses it.
+    await rig.act(rig.peer, "change_conversation", conversation=group, terms={"slow_ms": 3_600_000})
+    await rig.open(nodes=rig.cluster.addresses)
+    await rig.call("send", conversation=group, body="first")
+    await rig.call("accept", conversation=group, paths=[str(photo)])
+    await rig.expect_view(lambda view: [one.get("limit") for one in view["outbox"]], ["slow_ms"])
+    await rig.call("close")
+    await rig.act(rig.peer, "change_conversation", conversation=group, terms={"slow_ms": 0})
+    held: list[Json] = []
+
+    def hold_back(frame: Json) -> list[Json]:
+        if "items" in frame and (held or "photo.jpg" in str(frame)):
+            held.append(frame)
+            return []
+        return [frame]
+
+    rig.rewrite = hold_back
+    await rig.open()
+    await rig.until(lambda: held)
+    sent = {"conversation": group, "seq": 2}
+    # This makes the client read the summary.
+    await rig.call("read", **sent)
+    await rig.expect_view(errors, [])
+    await rig.reopen(offline=True)
+    assert (await rig.call("media", **sent))["sha256"] == hashlib.sha256(b"pixels").hexdigest()

@@ -43,7 +43,7 @@ async def case_governed_pair(rig: Rig) -> None:
 
 
 async def case_governed_terms(rig: Rig) -> None:
-    """An owner sets the later permissions. Slow mode fails a message, and holds up no other."""
+    """An owner sets the later permissions. A message that waits can be discarded."""
     await rig.open()
     own = await rig.call("create", members=[rig.peer])
     await rig.call("set_terms", **own, slow_ms=5_000)
@@ -54,10 +54,26 @@ async def case_governed_terms(rig: Rig) -> None:
     [slow] = await rig.groups(1)
     await rig.act(rig.peer, "change_conversation", conversation=slow, terms={"slow_ms": 3_600_000})
     await rig.call("send", conversation=slow, body="first", data={"roost.sources": "s" * 16_384})
-    with expect_error("forbidden"):
-        await rig.call("send", conversation=slow, body="too soon")
+    waiting = await rig.call("accept", conversation=slow, body="too soon")
+    await rig.expect_view(lambda view: [one.get("limit") for one in view["outbox"]], ["slow_ms"])
+    await rig.call("discard", client_id=waiting["client_id"])
     await rig.call("edit", conversation=slow, seq=1, body="edited")
-    await rig.expect_view(lambda view: (bodies(view), errors(view)), (["edited"], ["forbidden"]))
+    await rig.expect_view(lambda view: (bodies(view), errors(view)), (["edited"], []))
+
+
+async def case_governed_badge(rig: Rig) -> None:
+    """A send keeps the mark as unread, which the total counts unless it leaves out muted ones."""
+    conversation = await rig.begin()
+    await rig.act(rig.user, "arrange", conversation=conversation, unread=True)
+    await rig.act(rig.user, "set_notifications", conversation=conversation, on=False)
+    await rig.call("sync")
+    await rig.call("send", conversation=conversation, body="second")
+    await rig.expect_view(
+        lambda view: [(row["tail"], row["read"], row["unread"]) for row in rows(view).values()],
+        [(2, 1, 0)],
+    )
+    totals = [(await rig.call("unread", muted=muted))["unread"] for muted in (True, False)]
+    assert totals == [1, 0], totals
 
 
 async def case_governed_version(rig: Rig) -> None:
@@ -67,6 +83,8 @@ async def case_governed_version(rig: Rig) -> None:
         await rig.call("edit", **ref, body=text, version=0)
     await rig.expect_view(bodies, ["third"])
     seen = (await rig.call("view"))["conversations"][0]["messages"][0]["version"]
+    await rig.act(rig.user, "edit", **ref, data={"title": "A preview"})
+    await rig.call("edit", **ref, body="fourth", version=seen)
     await rig.act(rig.user, "edit", **ref, body="elsewhere")
     await rig.expect_view(bodies, ["elsewhere"])
     with expect_error("already_exists"):
@@ -91,4 +109,9 @@ async def case_governed_restart(rig: Rig) -> None:
     await rig.expect_view(bodies, ["first", "Ri"])
     await rig.act(rig.peer, "edit", **ref, data={"roost.status": "Searching"})
     await rig.act(rig.peer, "append", **run, offset=2, body="ght")
+    await rig.expect_view(bodies, ["first", "Right"])
+    await rig.act(rig.peer, "edit", **ref, body="Right")
+    await rig.act(rig.peer, "edit", **ref, streaming=True)
+    await rig.expect_view(bodies, ["first", ""])
+    await rig.act(rig.peer, "edit", **ref, interrupted=True)
     await rig.expect_view(bodies, ["first", "Right"])

@@ -18,6 +18,22 @@ from run import HERE
 from stored import Client, bodies, running_adapter
 
 
+async def case_golden_store_released(rig: Rig) -> None:
+    """The store of release 0.1.5 opens whole. `record_store.py` says what it has."""
+    shutil.copytree(HERE / "golden" / f"{rig.adapter}-0.1.5", rig.store.parent, dirs_exist_ok=True)
+    rig.store = rig.store.with_name("ann.store")
+    await rig.open(offline=True, user="ann")
+    view = await rig.call("view")
+    [row] = view["conversations"]
+    assert (bodies(view), row["pending"]) == (["edited", "你好 👋", "notified"], ["photo"]), view
+    assert (view["names"]["bob"], row["draft"]["body"]) == ("Bob Lee", "half a thought"), view
+    outbox = {entry["body"]: entry for entry in view["outbox"]}
+    cached = await rig.call("media", conversation=row["id"], seq=1)
+    paths = (cached["path"], *outbox["photo"]["paths"])
+    copies = [(rig.store.parent / path).read_text() for path in paths]
+    assert (outbox["late"]["conflict"], copies) == (True, ["pixels", "pixels"]), view
+
+
 async def case_golden_store(rig: Rig) -> None:
     """A store of version 1 opens whole, and is converted. Never write these files again."""
     shutil.copy(HERE / "golden" / f"{rig.adapter}-1.store", rig.store)

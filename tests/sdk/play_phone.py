@@ -108,6 +108,11 @@ class PhoneScriptRunner(ScriptRunner):
             self.cluster.addresses[0], self.cluster.token_of(self.user(by))(), "send", sends
         )
 
+    async def do_slow_mode(self, group: str, ms: int) -> None:
+        """The backend sets a group's slow mode."""
+        path = f"/v1/conversations/{self.target(group)['conversation']}"
+        self.cluster.backend.request("PATCH", path, {"terms": {"slow_ms": ms}})
+
     async def do_profile(self, user: str, name: str) -> None:
         """A user gets a name."""
         self.cluster.backend.act(self.user(user), "set_profile", name=name)
@@ -153,7 +158,7 @@ class PhoneScriptRunner(ScriptRunner):
         await eventually(check, seconds)
 
     async def do_shows(self, device: str, **expected: object) -> None:
-        """Waits for the first conversation's `last`, `messages` or `pending`, or for a `name`."""
+        """Waits for fields of the first conversation, or for a `name`."""
 
         async def check() -> None:
             view = await self._call(device, "view")
@@ -163,6 +168,9 @@ class PhoneScriptRunner(ScriptRunner):
                 "last": (row.get("last") or {}).get("body"),
                 "messages": [message["body"] for message in row["messages"]],
                 "pending": row["pending"],
+                "read": row["read"],
+                "unread": row["unread"],
+                "reads": list((row.get("reads") or {}).values()),
                 "name": next(filter(None, view["names"].values()), None),
             }
             assert expected.items() <= actual.items(), f"{actual!r:.1000} instead of {expected}"

@@ -60,11 +60,12 @@ class RuleScriptRunner(PhoneScriptRunner):
         resource.prlimit(pid, resource.RLIMIT_FSIZE, (1 if full else hard, hard))
 
     async def do_reports(self, name: str, **expected: object) -> None:
-        """Waits for `status`, `durable`, or in `entries` each outbox entry's `durable`."""
+        """Waits for `status`, `durable`, or the outbox's `durable` as `entries` and `limits`."""
 
         async def check() -> None:
             view = await self._call(name, "view", timelines=False)
             view["entries"] = [entry.get("durable") for entry in view["outbox"]]
+            view["limits"] = [entry.get("limit") for entry in view["outbox"]]
             assert expected.items() <= view.items(), f"{view!r:.1000} instead of {expected}"
 
         await eventually(check, 4 * TIMEOUT_S)

@@ -32,12 +32,12 @@ export function chatView(user, device, { refused, leave }) {
   const mark = el('img', { src: '/web/shared/mark.svg', alt: '', width: 31, height: 26 })
   const bar = el('header', { class: 'bar' }, el('h1', {}, mark, 'Roost'), account)
 
-  // The open conversation is an entry of the history, so a reload keeps it, and a phone's back button leaves it.
+  // The shown conversation is an entry of the history, so a reload keeps it, and a phone's back button leaves it.
   const restore = () => chat.open(history.state?.user === user ? history.state.target : undefined)
   chat.addEventListener('roost-open', ({ detail: target }) => {
-    if (!target) return
-    history[history.state?.target ? 'replaceState' : 'pushState']({ user, target }, '')
-    if (target.conversation) closeNotifications(target.conversation)
+    if (history.state) history.replaceState({ user, target: target ?? undefined }, '')
+    else if (target) history.pushState({ user, target }, '')
+    if (target?.conversation) closeNotifications(target.conversation)
   })
   addEventListener('popstate', restore)
   restore()

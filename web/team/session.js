@@ -1,6 +1,6 @@
 // Begins, renews and ends the session of the person at this browser.
 
-import { Roost } from '/sdk/elements.js'
+import { clearCache, Roost } from '/sdk/elements.js'
 import { randomId } from '/sdk/random.js'
 import { ask } from '../shared/nodes.js'
 import { hasSignedOut, readOptions } from '../shared/provider.js'
@@ -110,6 +110,7 @@ export async function finishLeaving() {
   await openClient(user, device)
     .logout(erases ? undefined : { clear })
     .catch(reportError)
+  if (!erases && read().absent.includes(user)) await clearCache({ user })
   update({ leaving: undefined })
 }
 
@@ -119,9 +120,12 @@ const mayHaveOnlyCopies = ({ retention, kept_to }) => retention === 'until_deliv
 /** Whether a session may be shown without asking a node. @param {Session} session */
 export const isLive = ({ isRefused, expires_at_ms }) => !isRefused && expires_at_ms > Date.now()
 
-/** Resolves if a node accepts the session's token. @param {Session} session */
-export async function verify({ user }) {
-  await call(user, 'GET', '/v1/sign-in/devices')
+/** Resolves if a node accepts the session's token. After a refusal, only what has no other copy stays. @param {Session} session */
+export async function verify({ user, token }) {
+  await call(user, 'GET', '/v1/sign-in/devices').catch(async (error) => {
+    if (error.code === 'unauthorized' && read().session?.token === token) await clearCache({ user })
+    throw error
+  })
   updateSession(user, { isRefused: false })
 }
 

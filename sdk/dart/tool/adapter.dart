@@ -129,7 +129,10 @@ final class Client {
       'history' =>
         roost.call('history', {'conversation': id}).then((ok) => {'count': HistoryPage.fromJson(ok).messages.length}),
       'call' => roost.call(fields.string('name'), fields.object('fields')),
-      'unread' => roost.unreadCount(label: fields['label'] as String?).then((count) => {'unread': count}),
+      'unread' =>
+        roost
+            .unreadCount(label: fields['label'] as String?, muted: fields['muted'] != false)
+            .then((count) => {'unread': count}),
       'set_terms' => roost.changeConversation(
         id,
         terms: NewTerms(react: Who.admins, slowMs: fields['slow_ms'] as int?),
@@ -254,6 +257,7 @@ final class Client {
             'body': one.body,
             'error': one.error?.code,
             'conflict': one.isConflict,
+            'limit': one.limited?.limit,
             'durable': one.isDurable,
           },
       ],

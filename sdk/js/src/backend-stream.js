@@ -1,4 +1,5 @@
-// How a backend writes a streamed message: over HTTP, as its sender. It learns of a stop from its next `append`.
+// How a backend writes a streamed message: over HTTP, in its sender's name and with its own permissions.
+// It learns of a stop from its next `append`.
 
 import { web } from './platform.js'
 
@@ -11,8 +12,8 @@ export async function readMessage(backend, { conversation, seq }) {
 /** @param {import('./backend.js').Backend} backend @param {string} sender @returns {import('./stream.js').Channel} */
 export const backendChannel = (backend, sender) => ({
   platform: web,
-  edit: (fields) => backend.act(sender, 'edit', fields),
-  append: (fields) => backend.act(sender, 'append', fields),
+  edit: (fields) => backend.act(sender, 'edit', fields, { as_backend: true }),
+  append: (fields) => backend.act(sender, 'append', fields, { as_backend: true }),
   message: (place) => readMessage(backend, place),
   has: () => true,
 })

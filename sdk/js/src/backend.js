@@ -270,7 +270,7 @@ export class Backend {
   }
 
   /**
-   * Streams a user's message, as the client's `stream` does. Repeating it with the same `client_id` completes an
+   * Streams a user's message, as the client's `stream` does, wherever `send` works. Repeating it with the same `client_id` completes an
    * interrupted message, and leaves a complete one as it is.
    * @param {import('./stream.js').Pieces} pieces @param {import('./backend-types.js').StreamOptions} options
    * @returns {Promise<Message>}
@@ -280,7 +280,8 @@ export class Backend {
     const stream = new Stream(backendChannel(this, sender), pieces)
     const fields = { ...messageFields('', options), data: firstData(options), silent, streaming: true }
     const start = async () => {
-      const { duplicate, applied, ...sent } = await this.act(sender, 'send', { ...fields, to, conversation })
+      const request = { ...fields, to, conversation }
+      const { duplicate, applied, ...sent } = await this.act(sender, 'send', request, { as_backend: true })
       if (!duplicate) return { ...fields, ...sent, sender }
       const found = await readMessage(this, sent)
       if (!found) throw new RoostError('not_found', 'the message was recalled')
@@ -378,7 +379,7 @@ export class Backend {
   /**
    * Performs an operation of the client protocol for a user: `act('ann', 'set_profile', { name: 'Ann' })`.
    * @param {string} user @param {string} operation @param {Record<string, unknown>} [fields]
-   * @param {{ as_backend?: boolean }} [options] `as_backend` gives a write the backend's permissions
+   * @param {{ as_backend?: boolean }} [options] `as_backend` gives it the backend's permissions
    * @returns {Promise<any>} the operation's `ok`
    */
   async act(user, operation, fields = {}, { as_backend } = {}) {

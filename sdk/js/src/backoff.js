@@ -41,3 +41,6 @@ export class Effort {
     this.#since = this.#now()
   }
 }
+
+/** The longest wait between two attempts at a limit, since a backend may raise it. */
+export const LONGEST_WAIT = 60_000

@@ -82,10 +82,10 @@ export class ConversationList {
     for (const [key, open] of this.#windows) if (open === window) this.#windows.delete(key)
   }
 
-  /** Hidden conversations count too, as on the server. @param {string} label */
-  total(label) {
-    const live = this.#totals.get(label) ?? new Live(this.#state.unread.get(label) ?? 0)
-    this.#totals.set(label, live)
+  /** @param {string} key a `badgeKey` */
+  total(key) {
+    const live = this.#totals.get(key) ?? new Live(this.#state.unread.get(key) ?? 0)
+    this.#totals.set(key, live)
     return live
   }
 
@@ -135,8 +135,8 @@ export class ConversationList {
     }
     for (const window of this.#windows.values())
       if (window.label ? labels.has(window.label) : labels.size) this.fill(window)
-    for (const [label, live] of this.#totals) {
-      const count = state.unread.get(label) ?? 0
+    for (const [key, live] of this.#totals) {
+      const count = state.unread.get(key) ?? 0
       if (count !== live.value) live.set(count)
     }
   }

@@ -1,5 +1,6 @@
 // The conditions of the outbox's edits, which keep an old edit from replacing a newer one. See docs/clients.md.
 
+import { amended } from './amend.js'
 import { storedMessage } from './excerpt.js'
 
 /**
@@ -38,6 +39,13 @@ export class Edits {
       this.#accepted.set(key(conversation, fields?.seq), client_id)
       if (this.#accepted.size > MAX_ACCEPTED) this.#accepted.delete([...this.#accepted.keys()][0])
     }
+  }
+
+  /** The message as this device shows it, if that still has the caller's version. @param {import('./roost.js').Place & Pick<Message, 'version'>} given */
+  async seen({ conversation, seq, version }) {
+    const cached = await storedMessage(this.#device, conversation, seq)
+    if (!cached || cached.version !== version) return undefined
+    return amended(cached, this.#device.state.amendments(conversation))
   }
 
   /**

@@ -4,6 +4,7 @@ import { RoostChat } from './elements/chat.js'
 import { RoostConversations } from './elements/conversations.js'
 
 // For a page that loads only the bundle, and makes its own client.
+export { clearCache } from './hand-over.js'
 export { Roost } from './roost.js'
 export { RoostChat, RoostConversations }
 

@@ -18,8 +18,9 @@ export class RoostError extends Error {
     /** Whether the same request may succeed later. */
     this.retry = retry
     this.retry_after_ms = retry_after_ms
-    /** The policy whose limit was reached, such as `user_bytes_per_day`. */
-    this.limit = code === 'rate_limited' ? /^(\w+): /.exec(message)?.[1] : undefined
+    const isSlowMode = code === 'forbidden' && retry_after_ms > 0
+    /** The limit that was reached: a policy such as `user_bytes_per_day`, or the conversation's `slow_ms`. */
+    this.limit = isSlowMode ? 'slow_ms' : code === 'rate_limited' ? /^(\w+): /.exec(message)?.[1] : undefined
   }
 }
 

@@ -5,6 +5,7 @@
 import { IndexedStore } from './indexed-store.js'
 import { keptTo } from './items.js'
 import { Logouts } from './logouts.js'
+import { keepOnlyCopies } from './only-copies.js'
 import { signOuts, web } from './platform.js'
 import { Roost } from './roost.js'
 import { sharedName, unlessOpen } from './tabs.js'
@@ -23,6 +24,9 @@ const openClients = new Map()
 /** A token URL may contain a secret, so only its checksum is stored. @param {string} text */
 const checksum = (text) =>
   String([...text].reduce((sum, letter) => (Math.imul(sum, 31) + letter.charCodeAt(0)) | 0, 0))
+
+/** @param {string} url a token URL, or empty */
+const sourceOf = (url) => url && checksum(new URL(url, document.baseURI).href)
 
 /**
  * Registers a sign-out in progress. The same user's next client waits for it, or would be logged out too.
@@ -82,7 +86,7 @@ const recordOf = (name) => localStorage.getItem(name)?.split(' ') ?? []
  */
 async function recordSignIn(client, { name: cluster = '', nodes = [location.host], fetch }, url) {
   const ownName = sharedName(cluster, client.user)
-  const source = url && checksum(new URL(url, document.baseURI).href)
+  const source = sourceOf(url)
   localStorage.setItem(ownName, [source, ...recordOf(ownName).slice(1)].join(' '))
   client.status.subscribe(({ error }) => error?.code === 'logged_out' && localStorage.removeItem(ownName))
   await Promise.all([...openClients.values()].map(({ opened }) => opened))
@@ -118,13 +122,35 @@ async function recordSignIn(client, { name: cluster = '', nodes = [location.host
 }
 
 /**
- * Erases a store except for the data that may exist nowhere else. Retries if another tab wrote concurrently.
- * @param {import('./types.js').Store} store
+ * Deletes a user's stored messages and files that the cluster also has. The device, the outbox and the drafts stay.
+ * Call it when the user's access has ended, after closing the client.
+ * @param {{ user: string, name?: string }} options as for the client
  */
-async function clearCachedData(store) {
+export async function clearCache({ user, name = '' }) {
+  await clearStore(sharedName(name, user))
+}
+
+/** The same for every user who got tokens from this URL. @param {string} url @param {string} [cluster] */
+export async function clearCachesOf(url, cluster = '') {
+  const isServed = (/** @type {string} */ name) =>
+    name.startsWith(sharedName(cluster, '')) && recordOf(name)[0] === sourceOf(url)
+  await Promise.all(Object.keys(localStorage).filter(isServed).map(clearStore))
+}
+
+/** @param {string} name */
+function clearStore(name) {
+  const clear = async () => clearCachedData(await IndexedStore.open(name, () => {}), true)
+  return trackSignOut(name, Promise.resolve(signOuts.get(name)).then(clear))
+}
+
+/**
+ * Erases a store except for the data that may exist nowhere else. Retries if another tab wrote concurrently.
+ * @param {import('./types.js').Store} store @param {boolean} [keepsDevice] and the drafts
+ */
+async function clearCachedData(store, keepsDevice = false) {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await deleteRefetchable(store)
+      return await deleteRefetchable(store, keepsDevice)
     } catch (error) {
       if (/** @type {{ code?: string }} */ (error).code === 'superseded' && attempt < ATTEMPTS) continue
       await store.close()
@@ -133,22 +159,15 @@ async function clearCachedData(store) {
   }
 }
 
-/** @param {import('./types.js').Store} store */
-async function deleteRefetchable(store) {
+/** @param {import('./types.js').Store} store @param {boolean} keepsDevice */
+async function deleteRefetchable(store, keepsDevice) {
   // Taking the store's leadership fences off writes from tabs that have not seen the logout yet.
   const term = await store.lead?.()
-  const { position, conversations, outbox } = await store.load()
-  const withOnlyCopies = conversations.filter(keptTo)
-  if (!withOnlyCopies.length && outbox.every(({ seq }) => seq)) return store.clear(term)
-  const pages = await Promise.all(withOnlyCopies.map((row) => store.page(row.id, keptTo(row) + 1, Infinity)))
-  // Keep the conversations of unsent messages: after a restore from backup, a group's name shows whether its ID was
-  // reused.
-  const withUnsent = conversations
-    .filter((row) => !keptTo(row) && outbox.some(({ conversation }) => conversation === row.id))
-    .map((row) => ({ ...row, last: null, profiles: [], from: row.tail + 1 }))
-  const kept = { conversations: [...withOnlyCopies, ...withUnsent], messages: pages.flat() }
-  await store.commit({ reset: true, position: position && { ...position, emptied: true }, ...kept }, term)
-  await store.clearDrafts?.()
+  const stored = await store.load()
+  const hasOnlyCopies = stored.conversations.some(keptTo) || stored.outbox.some(({ seq }) => !seq)
+  if (!hasOnlyCopies && !keepsDevice) return store.clear(term)
+  await store.commit(await keepOnlyCopies(stored, store.page.bind(store)), term)
+  if (!keepsDevice) await store.clearDrafts?.()
   for (const name of (await store.media?.list()) ?? []) await store.media?.remove(name)
   await store.close()
 }

@@ -54,6 +54,9 @@ export const keptTo = (row) => (row.retention === 'until_delivered' ? Infinity :
 export const counts = ({ sender, silent, system, notify = false }, user) =>
   sender !== user && !silent && (!system || notify)
 
+/** What a conversation adds to a badge. One that was marked as unread counts at least one. @param {Conversation | undefined} row */
+export const unreadOf = (row) => row?.unread || Number(row?.marked_unread ?? false)
+
 /** Notes when unread messages expire. @param {Conversation} row @param {{ expires_at_ms?: number }[]} messages @param {number} [now] */
 export function addEnds(row, messages, now = 0) {
   const ends = new Set(row.ends)
@@ -98,6 +101,7 @@ const SHOWN = [
   'marked_unread',
   'cleared_to',
   'retention',
+  'new_ttl_ms',
   'delivered_to',
 ]
 
@@ -303,13 +307,15 @@ export function react(message, { user, text, on, count }, reader) {
 /** @param {Conversation} row @param {Message} message @param {string} user */
 function wrote(row, message, user) {
   row.typing = row.typing.filter((typist) => typist !== message.sender)
-  // A reply in a thread may have left earlier messages unread.
-  const read = message.sender === user ? row.read : (row.reads[message.sender] ?? 0)
-  const readTo = message.thread && read < message.seq - 1 ? read : message.seq
+  // A message moves its sender's read position only if that has reached the one before.
+  const read = message.sender === user ? row.read : (row.reads[message.sender] ?? row.seen)
+  // This device's newest read position may have reached the server after the message.
+  const isHeld = message.sender === user && (row.marked_unread || row.unconfirmed)
+  const advances = read === message.seq - 1 && !isHeld
   // The sender of a system message need not be a member.
   const isMember = !message.system || message.sender === row.with || message.sender in row.reads
   if (message.sender !== user && isMember) {
-    readBy(row, { [message.sender]: readTo })
+    readBy(row, { [message.sender]: advances ? message.seq : read })
     if (row.kind === 'direct') row.with ??= message.sender
     titled(row)
   }
@@ -319,7 +325,7 @@ function wrote(row, message, user) {
     if (keptTo(row)) row.review = true
     // Its answer may have had this message, but the read mark from before.
     if (message.sender === user && message.seq > row.read) {
-      readUpTo(row, readTo)
+      if (advances) readUpTo(row, message.seq)
       row.review = true
     }
     return
@@ -329,7 +335,7 @@ function wrote(row, message, user) {
   row.last = message
   row.active_ms = Math.max(row.active_ms, message.at_ms)
   if (message.sender === user) {
-    if (readTo === message.seq) return readUpTo(row, readTo)
+    if (advances) return readUpTo(row, message.seq)
     row.review = true
   }
   // An own message can be read as soon as it is answered, before those below it have come.

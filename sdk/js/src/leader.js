@@ -6,6 +6,7 @@ import { closed } from './errors.js'
 import { newMessages } from './items.js'
 import { reopen } from './local-files.js'
 import { MEDIA_LIMIT, MediaCache } from './media-cache.js'
+import { keepOnlyCopies } from './only-copies.js'
 import { Sync } from './sync.js'
 import { upload } from './upload.js'
 
@@ -228,10 +229,21 @@ export class Leader {
     return uploaded
   }
 
+  /** Deletes what the cluster also has, since others may use this browser. */
+  async #forget() {
+    const { state, page } = this.#device
+    await this.#commit(() => {
+      const [conversations, outbox] = [[...state.conversations.values()], [...state.outbox.values()]]
+      return keepOnlyCopies({ position: state.position, conversations, outbox }, page)
+    })
+    await this.#media?.clear()
+  }
+
   /** @param {import('./errors.js').RoostError} error */
   async #refused(error) {
     const { storage, end } = this.#means
     if (error.code === 'unauthorized') {
+      if (storage.store.lead && this.#device.tokens.wasWithdrawn) await this.#forget().catch(() => {})
       if (typeof this.#device.options.token === 'string') end(error)
       return
     }

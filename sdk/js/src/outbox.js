@@ -5,7 +5,7 @@
 // nodes know a `client_id` for a day only.
 
 import { sendFields } from './attachments.js'
-import { pause, sleep } from './backoff.js'
+import { LONGEST_WAIT, pause, sleep } from './backoff.js'
 import { RESTORED } from './errors.js'
 import { isPair } from './items.js'
 import { isLocal, localFiles } from './local-files.js'
@@ -28,8 +28,6 @@ const MAX_UPLOADS = 2
 const MAX_FAILED = 20
 /** A wait for a limit is shown from this length on, in milliseconds. */
 const SHOWN_WAIT = 2_000
-/** The longest wait between two attempts, since a backend may raise the limit. */
-const LONGEST_WAIT = 60_000
 /** The `seq` of an answered reaction, until the queue's tail is known. */
 const UNKNOWN = Number.MAX_SAFE_INTEGER
 
@@ -71,10 +69,8 @@ export class Outbox {
     const connection = this.#connection
     if (!connection) return
     const { outbox } = this.state
-    const waitsForHours = (/** @type {Outgoing} */ entry) =>
-      !entry.error && !withdraws(entry) && entry.limited?.limit.endsWith('_per_day')
-    const held = new Set([...outbox.values()].filter(waitsForHours).map((entry) => this.state.lane(entry)))
-    // A recall or a leave passes the entries that a daily limit holds.
+    const held = new Set([...outbox.values()].filter(waitsLong).map((entry) => this.state.lane(entry)))
+    // A recall or a leave passes the entries that a limit holds for long.
     const laneOf = (/** @type {Outgoing} */ entry) => {
       const lane = this.state.lane(entry)
       return withdraws(entry) && held.has(lane) ? `past ${lane}` : lane
@@ -242,6 +238,13 @@ export class Outbox {
 /** @param {Outgoing} entry */
 const withdraws = ({ operation }) => operation === 'recall' || operation === 'leave'
 
+/** @param {Outgoing} entry */
+const waitsLong = (entry) =>
+  !entry.error &&
+  !withdraws(entry) &&
+  entry.limited &&
+  (entry.limited.limit.endsWith('_per_day') || entry.limited.until_ms - Date.now() > LONGEST_WAIT)
+
 /** @param {Outgoing} entry @returns {Outgoing} */
 const withoutLimit = ({ limited: _, ...entry }) => entry
 
@@ -265,7 +268,7 @@ async function perform(connection, { operation, conversation, client_id, fields 
 }
 
 /**
- * Transmits an entry once. Returns the node's final answer, or a retryable error.
+ * Transmits an entry once. Returns the node's final answer, or an error to wait for.
  * @param {Connection} connection
  * @param {Outgoing} entry
  * @returns {Promise<Answer | RoostError>}
@@ -311,6 +314,6 @@ async function ask(connection, entry) {
   } catch (failed) {
     const error = /** @type {RoostError} */ (failed)
     const { retry, code, message, retry_after_ms } = error
-    return retry ? error : { error: code, error_message: message, ...(retry_after_ms && { retry_after_ms }) }
+    return retry || retry_after_ms ? error : { error: code, error_message: message }
   }
 }

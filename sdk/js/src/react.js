@@ -204,7 +204,7 @@ export function useConversations(filter) {
   return useLive(useClient()?.list(filter), NONE)
 }
 
-/** How many messages the user has not read. @param {Filter} [filter] @returns {number} */
+/** How many messages the user has not read. @param {import('./roost.js').BadgeFilter} [filter] @returns {number} */
 export function useUnread(filter) {
   return useLive(useClient()?.badge(filter), 0)
 }

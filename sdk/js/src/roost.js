@@ -21,6 +21,7 @@ import { subscribe, unsubscribe } from './push.js'
 import { randomId } from './random.js'
 import { firstData, forwarded, REGENERATE } from './reply.js'
 import { searchPage } from './search.js'
+import { badgeKey } from './state.js'
 import { Stream } from './stream.js'
 import { deviceChannel } from './stream-device.js'
 import { inBatches } from './watches.js'
@@ -44,6 +45,7 @@ import { inBatches } from './watches.js'
  * @typedef {Pick<Message, 'body' | 'body_base64'> & Omit<SendOptions, 'files'> & { files?: (FileRef | string | import('./types.js').NewFile)[] | undefined }} NewMessage
  * @typedef {{ onAccepted?: () => void }} WriteOptions `onAccepted` is called once the write is stored, in the outbox or else by a node
  * @typedef {{ label?: string | undefined }} Filter only the conversations to which the backend gave this label
+ * @typedef {Filter & { muted?: boolean | undefined }} BadgeFilter `muted: false` leaves out the conversations whose notifications are off
  * @typedef {object} NewConversation
  * @property {'group' | 'channel'} [kind]
  * @property {string} [name]
@@ -178,8 +180,7 @@ export class Roost {
   /**
    * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
    * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
-   * `thread` is the `seq` of the message in whose thread it is a reply. Earlier messages then stay unread, unless
-   * `keep_unread` is false.
+   * `thread` is the `seq` of the message in whose thread it is a reply. Earlier messages stay unread: call `read`.
    * `files` are local ones, which the outbox copies and uploads; uploaded ones; or those of other messages, to forward.
    * @param {Target & NewMessage} message
    * @param {WriteOptions} [options]
@@ -396,7 +397,7 @@ export class Roost {
 
   /**
    * Gives a message another `body`, other `data` as a whole, or both. In `{ ...message, body }` and
-   * `{ ...message, data }`, only the field that was replaced changes. If the message has changed since `version`,
+   * `{ ...message, data }`, only the field that was replaced changes. If that field has changed since `version`,
    * by default the one that this device has, it fails with `already_exists`, and stays in `outbox` for `overwrite`.
    * @param {Place & Pick<Message, 'body' | 'data' | 'version'>} message
    */
@@ -405,8 +406,10 @@ export class Roost {
     let { body, data } = message
     if (data && 'sender' in message) {
       if (handedOut.has(data)) data = undefined
-      else if ('streaming' in message || body === (await this.message(conversation, seq))?.body)
-        body = undefined
+      else {
+        const seen = (await this.#edits.seen(message)) ?? (await this.message(conversation, seq))
+        if ('streaming' in message || body === seen?.body) body = undefined
+      }
     }
     await this.#edit({ ...message }, { seq, body, data })
   }
@@ -568,14 +571,17 @@ export class Roost {
     return label || length !== undefined ? this.#list.window(label, length ?? Infinity) : this.conversations
   }
 
-  /** How many messages the user has not read, live. @param {Filter} [filter] @returns {Live<number>} */
-  badge({ label = '' } = {}) {
-    return this.#list.total(label)
+  /**
+   * How many messages the list shows as unread, live. A conversation that is marked as unread counts at least one.
+   * @param {BadgeFilter} [filter] @returns {Live<number>}
+   */
+  badge({ label = '', muted = true } = {}) {
+    return this.#list.total(badgeKey(label, muted))
   }
 
-  /** Asks a node how many messages the user has not read. @param {Filter} [filter] @returns {Promise<number>} */
-  async unread({ label } = {}) {
-    return (await this.request('unread', { label: label || undefined })).unread
+  /** Asks a node for the value of `badge`. @param {BadgeFilter} [filter] @returns {Promise<number>} */
+  async unread({ label, muted } = {}) {
+    return (await this.request('unread', { label: label || undefined, muted })).unread
   }
 
   /**
@@ -608,7 +614,11 @@ export class Roost {
     await this.#enqueue({ conversation, operation: 'leave' })
   }
 
-  /** Changes how long a conversation keeps its messages, those that are there too. @param {string} conversation @param {Retention} retention */
+  /**
+   * Changes how long a conversation keeps its messages, also the stored ones. In a direct conversation, a shorter time
+   * covers only later messages, and shows as `new_ttl_ms`.
+   * @param {string} conversation @param {Retention} retention
+   */
   async setRetention(conversation, retention) {
     await this.request('set_retention', { conversation, retention })
   }
@@ -851,12 +861,7 @@ export class Roost {
         this.#device.discard(entry.place, entry).catch(() => {})
       }
       if (entry.error)
-        this.#settle(
-          entry,
-          new RoostError(entry.error, entry.error_message ?? 'the message was not taken', {
-            retry_after_ms: entry.retry_after_ms,
-          }),
-        )
+        this.#settle(entry, new RoostError(entry.error, entry.error_message ?? 'the message was not taken'))
       else if (entry.seq) this.#settle(entry, stored(entry))
       else if (entry.durable !== false) this.#accept(entry)
     }

@@ -1,7 +1,7 @@
 // What a tab knows in memory: all conversations and the outbox, but only the messages on screen.
 
 import { amended } from './amend.js'
-import { isPair, rank } from './items.js'
+import { isPair, rank, unreadOf } from './items.js'
 import { reviewAt } from './review.js'
 
 /**
@@ -11,6 +11,9 @@ import { reviewAt } from './review.js'
  * @typedef {import('./types.js').Outgoing} Outgoing
  * @typedef {{ conversation?: string, to?: string }} Target
  */
+
+/** The key of a badge in `State.unread`. @param {string} label empty for all @param {boolean} withMuted */
+export const badgeKey = (label, withMuted) => `${withMuted} ${label}`
 
 export class State {
   user = ''
@@ -27,7 +30,7 @@ export class State {
 
   // Sums and indexes of the conversations, so that a message costs the same however many there are.
 
-  /** Unread messages by label; all under the empty one. @type {Map<string, number>} */
+  /** Unread messages of the listed conversations, by `badgeKey`. @type {Map<string, number>} */
   unread = new Map()
   /** The size of the evictable messages. */
   bytes = 0
@@ -79,8 +82,12 @@ export class State {
   #index(row, sign) {
     const note = (/** @type {Set<Conversation>} */ rows, /** @type {unknown} */ belongs) =>
       sign > 0 && belongs ? rows.add(row) : rows.delete(row)
-    for (const label of new Set(['', row.label ?? '']))
-      this.unread.set(label, (this.unread.get(label) ?? 0) + sign * row.unread)
+    const unread = row.hidden ? 0 : unreadOf(row)
+    for (const label of new Set(unread ? ['', row.label ?? ''] : []))
+      for (const withMuted of row.notifications === false ? [true] : [true, false]) {
+        const key = badgeKey(label, withMuted)
+        this.unread.set(key, (this.unread.get(key) ?? 0) + sign * unread)
+      }
     this.bytes += sign * (row.bytes ?? 0)
     note(this.unmeasured, row.bytes === undefined)
     note(this.timed, row.unsent || reviewAt(row) < Infinity)

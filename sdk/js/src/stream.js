@@ -1,7 +1,7 @@
 // Sends a streamed message, such as a bot's reply. The text goes to a node in `append` requests, and a final `edit`
 // stores it.
 
-import { pause, sleep } from './backoff.js'
+import { LONGEST_WAIT, pause, sleep } from './backoff.js'
 import { RoostError } from './errors.js'
 import { randomId } from './random.js'
 import { REGENERABLE, SOURCES, STATUS, updated, without } from './reply.js'
@@ -72,7 +72,7 @@ export class Stream {
   }
 
   /**
-   * Makes a message stream again, without its text, status and sources.
+   * Makes a message stream again, without its text, status and sources. The cluster restores them if no text follows.
    * @param {Message | undefined} message as it is now @param {string} [client_id] @returns {Promise<Message>}
    */
   async restart(message, client_id = randomId(this.#channel.platform)) {
@@ -272,7 +272,12 @@ export class Stream {
         if (this.#version !== undefined) this.#version = version
         return
       } catch (error) {
-        if (Object(error).code !== 'already_exists') throw error
+        const { code, retry_after_ms } = Object(error)
+        if (code === 'rate_limited') {
+          await sleep(pause(tries, Math.min(retry_after_ms, LONGEST_WAIT)))
+          continue
+        }
+        if (code !== 'already_exists') throw error
       }
       // An interruption changes the version too. The node may not have applied the change yet.
       if (tries) await sleep(pause(Math.min(tries, 3)))
@@ -288,7 +293,8 @@ export class Stream {
   async #finish({ streaming: _, ...sent }) {
     const body = this.#text(0, this.#length)
     const isUnchanged = this.#data === this.#storedData && !(STATUS in this.#data)
-    const data = isUnchanged ? undefined : without(this.#data, STATUS)
+    const isRestored = sent.edited_at_ms && !body.trim()
+    const data = isUnchanged || isRestored ? undefined : without(this.#data, STATUS)
     try {
       await this.#edit(sent, { body, data, interrupted: this.#failure && true })
     } catch (error) {

@@ -5,6 +5,8 @@ import { web } from './platform.js'
 
 /** A token is replaced this long before its end, or when a tenth of its life is left. */
 const MARGIN = 60_000
+/** How much earlier than this device a node may find that a token has expired. */
+const CLOCK_ERROR_MS = 5_000
 
 /**
  * What a JWT says of itself.
@@ -33,6 +35,9 @@ export function userOf(token) {
 export class Tokens {
   #token = ''
   #renew_ms = 0
+  #expiry_ms = 0
+  /** Whether the token that was dropped last had not yet expired, so that the user's access has ended. */
+  wasWithdrawn = false
   /** Whose tokens they are: another's would mix two users' messages. */
   user = ''
   /** How far the nodes' clock is ahead of this machine's. */
@@ -47,12 +52,14 @@ export class Tokens {
   /** A token that will be good for a while. */
   async get() {
     if (!this.#token || this.due() <= 0) {
+      this.#expiry_ms = 0
       const token = typeof this.source === 'string' ? this.source : await this.source()
       const { sub, exp } = claims(token, this.platform)
       if (this.user && sub !== this.user)
         throw new RoostError('unauthorized', `the token is ${sub}'s, not ${this.user}'s`, { retry: true })
       const left = exp * 1000 - this.#now()
       this.#renew_ms = exp * 1000 - Math.max(0, Math.min(MARGIN, left / 10))
+      this.#expiry_ms = exp * 1000
       this.#token = token
     }
     return this.#token
@@ -65,6 +72,7 @@ export class Tokens {
 
   /** A node did not take it. */
   drop() {
+    this.wasWithdrawn = this.#expiry_ms - this.#now() > CLOCK_ERROR_MS
     this.#token = ''
   }
 

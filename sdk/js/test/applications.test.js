@@ -296,15 +296,16 @@ test('a stop, or a body from elsewhere, closes the source and stays', async (tes
   }
 })
 
-test('a reply in a thread leaves the rest unread, unless it says otherwise', async (test) => {
+test('a send leaves the rest unread, also in a thread', async (test) => {
   const { ann, bob, conversation } = await pair(test)
   for (const body of ['lunch?', 'the site is down']) await ann.roost.send({ conversation, body })
   await bob.roost.send({ conversation, body: 'pizza', thread: 1 })
   await until('the reply', () => [ann, bob].every(({ roost }) => roost.conversations.value[0].tail === 3))
   const [[own], [other]] = [bob.roost.conversations.value, ann.roost.conversations.value]
   assert.deepEqual([own.unread, await bob.roost.unread(), other.seen], [2, 2, 0])
-  await bob.roost.send({ conversation, body: 'now', thread: 1, keep_unread: false })
-  await until('all is read', () => bob.roost.conversations.value[0].unread === 0)
+  await bob.roost.send({ conversation, body: 'now' })
+  await Promise.all([ann.roost.sync(), bob.roost.sync()])
+  assert.deepEqual([bob.roost.badge().value, ann.roost.conversations.value[0].seen], [2, 0])
 })
 
 test("a stream goes on at another node when the writer's is killed", async (test) => {

@@ -111,7 +111,9 @@ test('the chat offers only what the user may do, and explains slow mode', async 
 
   await write('First')
   await write('Second')
-  await message(/Second.*slow mode is on\. Send it again after/).waitFor()
+  await message(/Second/)
+    .getByText('Slow mode is on. This will be sent at')
+    .waitFor()
   await audit('slow-mode')
   await change(conversation, { terms: { write: 'backend' } })
   await sees('You cannot write in this conversation.')

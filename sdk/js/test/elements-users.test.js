@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { until } from './cluster.js'
-import { bob, cluster, files, NODE, newPage, newTabs, ORIGIN } from './embedding.js'
+import { bob, cluster, files, NODE, newPage, newTabs, ORIGIN, pageErrors } from './embedding.js'
 import { Visitor } from './visitor.js'
 
 /** @typedef {import('playwright-core').Page} Page */
@@ -27,6 +27,17 @@ const isOnline = (id, user) =>
 /** The users who have a store. @param {Page} page */
 const storedUsers = (page) =>
   page.evaluate('indexedDB.databases().then((all) => all.map(({ name }) => name.slice(7)).sort().join())')
+
+/** All records of a user's store, as text. @param {Page} page @param {string} user */
+const recordsOf = (page, user) =>
+  page.evaluate(async (name) => {
+    /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
+    const done = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
+    const db = await done(indexedDB.open(name))
+    const all = [...db.objectStoreNames].map((one) => done(db.transaction(one).objectStore(one).getAll()))
+    db.close()
+    return JSON.stringify(await Promise.all(all))
+  }, `roost//${user}`)
 
 test("the next user finds nothing of the last, on the screen or in the browser's storage", async () => {
   const ann = await Visitor.create('desktop')
@@ -114,15 +125,7 @@ test('a change of user keeps only the messages that have no other copy, for thei
   await ann.sees('you are not a member')
   assert.doesNotMatch(await page.evaluate('chat.shadowRoot.innerHTML'), /secret|unsent/)
   await ann.waitUntil('first.status.value.error?.code === "logged_out"')
-  const stored = () =>
-    page.evaluate(async (name) => {
-      /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
-      const done = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
-      const db = await done(indexedDB.open(name))
-      const all = [...db.objectStoreNames].map((one) => done(db.transaction(one).objectStore(one).getAll()))
-      db.close()
-      return JSON.stringify(await Promise.all(all))
-    }, `roost//${user}`)
+  const stored = () => recordsOf(page, user)
   await until('history and draft are deleted', async () => !(await stored()).includes('secret'))
   assert.match(await stored(), /only here.*unsent words/)
   await ann.open()
@@ -175,3 +178,30 @@ test('a user who is back before the sign-out has ended stays signed in', async (
   assert.equal(await page.evaluate('chat.client.send({ to: "bob", body: "back" }).then(({ seq }) => seq)'), 1)
   await page.close()
 })
+
+/** @type {Record<string, (ann: Visitor) => Promise<unknown>>} */
+const ENDINGS = {
+  'a suspension': ({ user }) => cluster.call('PUT', `/v1/users/${user}/suspension`),
+  'a refusal by the token URL at the next page view': async ({ page }) => {
+    await page.route('**/token', (route) => route.fulfill({ status: 401 }))
+    await page.reload()
+  },
+}
+for (const [name, end] of Object.entries(ENDINGS))
+  test(`${name} deletes the history, and keeps the draft`, async () => {
+    const ann = await Visitor.create('desktop')
+    const has = async (/** @type {string} */ text) => (await recordsOf(ann.page, ann.user)).includes(text)
+    await ann.receives('secret results')
+    await ann.open()
+    await ann.field.fill('half a thought')
+    await until('both are stored', async () => (await has('secret results')) && has('half a thought'))
+    await end(ann)
+    await until('the history is deleted', async () => !(await has('secret results')))
+    assert.ok(await has('half a thought'))
+    assert.equal(await ann.page.getByText('secret results').count(), 0)
+    await ann.page.close()
+    assert.deepEqual(
+      pageErrors.splice(0).filter((text) => !/401/.test(text)),
+      [],
+    )
+  })

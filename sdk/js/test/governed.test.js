@@ -119,12 +119,45 @@ test('lists, totals and `may` follow labels and terms, and `to` avoids keyed con
   await until('the label', () => upgraded.list(selling).value.length)
 })
 
-test('slow mode fails a message with the time to wait', async (test) => {
+test('a message waits for slow mode, says so, and can be discarded', async (test) => {
   const conversation = await backend.createConversation(['bob', 'finn'], { terms: { slow_ms: 3_600_000 } })
   const finn = await connect(test, 'finn')
   await finn.send({ conversation, body: 'first' })
-  const error = await finn.send({ conversation, body: 'second' }).catch((error) => error)
-  assert.ok(error.code === 'forbidden' && error.retry_after_ms > 0)
+  const second = finn.send({ conversation, body: 'second' })
+  const waiting = await until('the wait', () => finn.outbox.value.find(({ limited }) => limited))
+  assert.deepEqual([waiting.limited?.limit, waiting.error], ['slow_ms', undefined])
+  await finn.discard(waiting)
+  await assert.rejects(second, { code: 'discarded' })
+})
+
+test('an edit conflicts only with a change of the field that it replaces', async (test) => {
+  const ida = await connect(test, 'ida')
+  const { conversation, seq } = await ida.send({ to: 'bob', body: 'teh bike', data: { title: '' } })
+  const seen = await until('the message', () => ida.history(conversation).value.find(({ place }) => !place))
+  await backend.editMessage(conversation, seq, { data: { title: 'A bike' } })
+  await ida.edit({ ...seen, body: 'the bike' })
+  const { body, data } = await newest(conversation)
+  assert.deepEqual([body, data], ['the bike', { title: 'A bike' }])
+})
+
+test('a badge counts what the list shows, like the server', async (test) => {
+  const jon = await connect(test, 'jon')
+  const from = async (/** @type {string} */ sender) =>
+    (await backend.send('hi', { sender, to: 'jon' })).conversation
+  const [hidden, muted, marked] = [await from('h'), await from('q'), await from('m')]
+  await until('all are unread', () => jon.badge().value === 3)
+  await jon.arrange(hidden, { hidden: true })
+  await jon.setNotifications(muted, false)
+  await jon.read({ conversation: marked, seq: 1 })
+  await jon.arrange(marked, { unread: true })
+  await jon.send({ conversation: marked, body: 'later' })
+  await jon.sync()
+  const filters = [{}, { muted: false }]
+  assert.deepEqual(
+    filters.map((filter) => jon.badge(filter).value),
+    [2, 1],
+  )
+  assert.deepEqual(await Promise.all(filters.map((filter) => jon.unread(filter))), [2, 1])
 })
 
 test('a message is forwarded with its files', async (test) => {

@@ -93,6 +93,37 @@ for (const [name, { stream }] of Object.entries(WRITERS))
     assert.equal(data?.['roost.sources'], JSON.stringify(sources.slice(0, 2)))
   })
 
+for (const [name, { stream, restream }] of Object.entries(WRITERS))
+  test(`a ${name}'s regenerated reply keeps its text and sources if the run has no text`, async () => {
+    const id = await backend.createConversation(['ann', 'bot'])
+    const [first, failing, silent] = [new Source(), new Source(), new Source()]
+    first.push('the answer', { sources: [{ title: 'Old' }] })
+    first.end()
+    const reply = await stream(id, first)
+    const failed = assert.rejects(restream(reply, failing), TypeError)
+    await sees(id, ({ streaming }) => streaming)
+    failing.push({ status: 'Searching' }, {})
+    await failed
+    await sees(id, ({ body, streaming }) => body === 'the answer' && !streaming)
+    silent.push({ sources: [{ title: 'New' }] })
+    silent.end()
+    const { body, data } = await restream(reply, silent)
+    assert.deepEqual([body, data], [reply.body, reply.data])
+  })
+
+test('a backend streams where only it may write', async () => {
+  const terms = /** @type {const} */ ({ write: 'backend', edit: 'backend', slow_ms: 3_600_000 })
+  const id = await backend.createConversation(['ann', 'bot'], { managed: true, terms })
+  const pieces = new Source()
+  const done = WRITERS.backend.stream(id, pieces)
+  pieces.push('It has ')
+  await sees(id, ({ body }) => body === 'It has ')
+  pieces.push('shipped.')
+  pieces.end()
+  assert.equal((await done).body, 'It has shipped.')
+  assert.equal((await backend.restream(id, 1, ['Again.'])).body, 'Again.')
+})
+
 test("the guide's webhook bot answers and regenerates once for each event", async () => {
   const guide = readFileSync(new URL('../../../docs/assistant.md', import.meta.url), 'utf8')
   const code = guide.split('```js\n')[1].split('```')[0]

@@ -124,7 +124,7 @@ private class Client(val roost: Roost) {
             "search" -> mapOf("messages" to roost.search(getString("text")).hits.map { snapshot(it.message) })
             "history" -> mapOf("count" to HistoryPage.fromJson(roost.call("history", mapOf("conversation" to id))).messages.size)
             "call" -> roost.call(getString("name"), map("fields"))
-            "unread" -> mapOf("unread" to roost.unreadCount(string("label")))
+            "unread" -> mapOf("unread" to roost.unreadCount(string("label"), optBoolean("muted", true)))
             "set_terms" -> roost.changeConversation(id, terms = NewTerms(react = Who.ADMINS, slowMs = number("slow_ms")))
             "set_profile" -> roost.setProfile(getString("name"))
             "set_push" -> roost.setPush(getString("token"), getString("service"))
@@ -263,6 +263,7 @@ private fun snapshot(entry: Outgoing): Map<String, Any?> = with(entry) {
         "body" to body,
         "error" to error?.code,
         "conflict" to isConflict,
+        "limit" to limited?.limit,
         "durable" to isDurable,
         "operation" to operation,
         "paths" to localFiles.map { it.file.path },

@@ -162,8 +162,56 @@ def test_a_bot_waits_for_slow_mode_and_other_conversations_do_not(
                 backend.send(text, sender=ann, conversation=chat)
             stored(cluster, chat, 3)
         assert [one.text for one in stored(cluster, brief, 4) if one.sender == bot] == ["A", "B"]
-        until("the bot gives up", lambda: f"of {too_slow}: slow mode" in caplog.text)
-    assert caplog.text.count("no answer") == 1
+        until("both waits are logged", lambda: caplog.text.count("slow mode") == 2)
+        tail = backend.queue(bot).tail
+        until("all is acknowledged", lambda: backend.devices(bot)[0].cursor >= tail)
+    assert "no answer" not in caplog.text
+
+
+def test_a_client_waits_for_slow_mode(cluster: Cluster, named: Named) -> None:
+    ann = named("ann")
+    chat = cluster.backend.create_conversation([ann], managed=True, terms=Terms(slow_ms=300))
+    with Client(cluster.addresses, token=cluster.token_of(ann)) as client:
+        for text in ("one", "two", "three"):
+            client.post(text, conversation=chat)
+        client.flush()
+    assert [one.text for one in stored(cluster, chat, 3)] == ["one", "two", "three"]
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_a_regenerated_answer_without_text_leaves_the_former_one(
+    cluster: Cluster, named: Named, fails: bool
+) -> None:
+    ann, bot, runs = named("ann"), named("bot"), []
+
+    def answer(message: Message) -> Iterator[str | Update]:
+        runs.append(message)
+        yield Update(sources=[Source(f"run {len(runs)}")])
+        if len(runs) == 1:
+            yield "the answer"
+        elif fails:
+            raise RuntimeError("the model is overloaded")
+
+    with serving(cluster, bot, answer, regenerate=True):
+        chat = cluster.backend.send("why?", sender=ann, to=bot).conversation
+        first = stored(cluster, chat, 2)[1]
+        cluster.backend.act(ann, "react", conversation=chat, seq=2, reaction=REGENERATE)
+        second = newest(cluster, chat, lambda one: one.edited_at_ms and not one.streaming)
+    assert (second.text, second.data) == ("the answer", first.data)
+
+
+def test_a_backend_streams_where_only_it_may_write(cluster: Cluster, named: Named) -> None:
+    ann, bot, backend = named("ann"), named("bot"), cluster.backend
+    terms = Terms(write="backend", edit="backend")
+    chat = backend.create_conversation([ann, bot], managed=True, terms=terms)
+
+    def pieces() -> Iterator[str]:
+        yield "It has "
+        shown(cluster, ann, chat, 1, "It has ")
+        yield "shipped."
+
+    backend.send_stream(pieces(), sender=bot, conversation=chat)
+    assert stored(cluster, chat, 1)[0].text == "It has shipped."
 
 
 def test_an_answer_is_complete_although_its_status_and_sources_are_too_large(

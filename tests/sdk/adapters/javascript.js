@@ -141,6 +141,7 @@ async function view({ roost, native }, { older = 0, timelines = true }) {
     durable,
     // The copies are named after these IDs.
     paths: entry.files?.map(({ id }) => id),
+    limit: entry.limited?.limit,
     ...(entry.error === 'already_exists' && { ...entry.fields, conflict: true }),
   }))
   const { state, error, durable } = roost.status.value

@@ -37,6 +37,13 @@ const unknownDeviceError = RoostException(
   'the cluster no longer knows this device, so its user may have been deleted',
 );
 
+/// The limit that a write must wait for, if this refusal names one.
+String? limitOf(RoostException error) {
+  if (error.code == 'rate_limited') return RegExp(r'^(\w+): ').firstMatch(error.message)?[1];
+  if (error.isRetryable || error.retryAfterMs <= 0) return null;
+  return error.code == 'forbidden' ? 'slow_ms' : error.code;
+}
+
 RoostException connectionLost(Object cause) => RoostException('connection_lost', '$cause', isRetryable: true);
 
 RoostException asRoost(Object error) => error is RoostException ? error : connectionLost(error);

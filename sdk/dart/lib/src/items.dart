@@ -118,19 +118,27 @@ extension Items on Cache {
     final isOwn = received.sender == user;
     conv.validFrom = min(conv.validFrom, seq);
     if (isOwn) conv.peer = dequeue(received.clientId, seq > conv.clearedTo ? (conv, received) : null)?.to ?? conv.peer;
-    if (!isOwn && thread == null && !received.system) conv.advanceReadPosition(received.sender, seq);
+    if (!isOwn && !received.system && (conv.reads[received.sender] ?? 0) == seq - 1) {
+      conv.advanceReadPosition(received.sender, seq);
+    }
     final root = thread == null ? null : message(conv, thread);
     if (root != null && seq > root.integer('last_reply', 0)) {
       put(conv, {...root, 'last_reply': seq}..increment('reply_count'));
     }
 
     _advanceSortKey(conv, json);
-    if (seq - 1 != conv.tail || received.silent || received.system || (isOwn && thread != null)) {
+    if (seq - 1 != conv.tail || received.silent || received.system) {
       conv.isStale = true;
     } else {
       final summary = conv.edit()!..addAll({'tail': seq, 'last': json, 'hidden': false, 'active_at_ms': received.atMs});
-      if (received.mentions.contains(user)) summary.increment('mentions');
-      isOwn ? markRead(summary, seq) : summary.increment('unread');
+      if (!isOwn) {
+        summary.increment('unread');
+        if (received.mentions.contains(user)) summary.increment('mentions');
+      } else if (summary['read'] == seq - 1 && !summary.flag('marked_unread')) {
+        markRead(summary, seq);
+      } else {
+        conv.isStale = true;
+      }
       conv.refreshAt = min(conv.refreshAt, conv.expiry(received));
     }
   }

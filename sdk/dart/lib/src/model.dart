@@ -127,6 +127,10 @@ final class LocalFile {
 /// A file to forward, and the message in which the user sees it.
 typedef ForwardedFile = ({String id, String conversation, int seq});
 
+/// A wait until `untilMs` for a `limit`: one of the user's, such as `user_bytes_per_day`, or the conversation's
+/// `slow_ms`.
+typedef LimitWait = ({String limit, int untilMs});
+
 /// A message or change in the outbox. With an [error], it waits for `retry` or `discard`.
 final class Outgoing {
   const Outgoing(
@@ -136,6 +140,7 @@ final class Outgoing {
     this.operation = 'send',
     this.localFiles = const [],
     this.isDurable = true,
+    this.limited,
   });
 
   final Json _fields;
@@ -150,6 +155,9 @@ final class Outgoing {
 
   /// False while it is only in memory.
   final bool isDurable;
+
+  /// Why it waits, if a node has refused it for now. It can be discarded meanwhile.
+  final LimitWait? limited;
 
   /// Whether this edit failed because the message had changed. `retry` then overwrites the version that the device has
   /// now.

@@ -127,7 +127,8 @@ extension RoostOperations on Roost {
     'version': ?version,
   }).then(ConversationVersion.fromJson);
 
-  /// Sets how long the server keeps messages, including existing ones.
+  /// Sets how long the server keeps messages, including existing ones. In a direct conversation, a shorter time
+  /// covers only later ones.
   Future<void> setRetention(String conversation, Retention retention) =>
       call('set_retention', {'conversation': conversation, 'retention': retention});
 
@@ -171,9 +172,10 @@ extension RoostOperations on Roost {
   Future<ConversationsPage> fetchConversations({String? after, String? label}) =>
       call('conversations', {'order': 'activity', 'after': ?after, 'label': ?label}).then(ConversationsPage.fromJson);
 
-  /// The server's count of unread messages in all conversations, or in those with [label]. Nodes before 0.1.5 ignore
-  /// [label].
-  Future<int> unreadCount({String? label}) async => (await call('unread', {'label': ?label})).integer('unread');
+  /// The server's count of the messages that the list shows as unread, in all conversations or in those with [label].
+  /// Without [muted], it leaves out the conversations whose notifications are off.
+  Future<int> unreadCount({String? label, bool muted = true}) async =>
+      (await call('unread', {'label': ?label, if (!muted) 'muted': false})).integer('unread');
 
   /// Adds text to a streaming message at [offset], in bytes of UTF-8. Returns the offset to continue from.
   Future<int> append(String conversation, int seq, int offset, String body) async => (await call('append', {

@@ -89,6 +89,7 @@ final class Outbox {
         _cache.save(
           entry
             ..error = null
+            ..limited = null
             ..firstAttemptMs = null,
         );
       });
@@ -145,8 +146,15 @@ final class Outbox {
       return sent != null && (conv == null || (!conv.isStale && (conv.tail ?? 0) >= sent.seq));
     }
 
-    final confirmed = _entries.where(isConfirmed).map((entry) => entry.clientId).toList();
-    if (confirmed.isNotEmpty) await _cache.write(() => confirmed.forEach(_cache.dequeue));
+    final confirmed = _entries.where(isConfirmed).toList();
+    if (confirmed.isNotEmpty) await _cache.write(() => confirmed.forEach(_removeSent));
+  }
+
+  /// A summary or a page may have brought the message before its item. Its files then move to the media cache.
+  void _removeSent(OutboxEntry entry) {
+    final conv = _cache.conversations[entry.sent!.conversation];
+    final json = conv == null ? null : _cache.message(conv, entry.sent!.seq);
+    _cache.dequeue(entry.clientId, json == null ? null : (_cache.markDirty(conv!.id), Message.fromJson(json)));
   }
 
   void close() {
@@ -161,8 +169,11 @@ final class Outbox {
     final inFlight = <OutboxEntry, Future<void>>{};
     try {
       while (true) {
-        final lanes = inFlight.keys.map(_lane).toSet();
-        final next = _entries.where((entry) => entry.error == null && entry.sent == null && lanes.add(_lane(entry)));
+        final held = inFlight.keys.where(_waitsLong).map(_lane).toSet();
+        // A recall or a leave passes the entries that a limit holds for long.
+        Object laneOf(OutboxEntry entry) => (_lane(entry), entry.withdraws && held.contains(_lane(entry)));
+        final lanes = inFlight.keys.map(laneOf).toSet();
+        final next = _entries.where((entry) => entry.error == null && entry.sent == null && lanes.add(laneOf(entry)));
         for (final entry in next.where((entry) => entry.isReady).toList()) {
           if (inFlight.length >= batchSize) break;
           if (entry.needsUpload && inFlight.keys.where((other) => other.needsUpload).length >= _maxUploads) continue;
@@ -234,6 +245,8 @@ final class Outbox {
   }
 
   Future<Json> _result(OutboxEntry entry) => (_results[entry.clientId] ??= Completer()).future..ignore();
+
+  bool _waitsLong(OutboxEntry entry) => !entry.withdraws && (entry.limited?.untilMs ?? 0) - _cache.now > longestWaitMs;
 
   (String?, String?) _lane(OutboxEntry entry) {
     final peer = entry.to ?? _cache.conversations[entry.conversation]?.peer;

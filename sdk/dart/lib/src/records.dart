@@ -215,6 +215,9 @@ final class OutboxEntry {
   /// The response to this send on the current connection. It is not persisted.
   Sent? sent;
 
+  /// The limit that refused the last attempt. It is not persisted.
+  LimitWait? limited;
+
   /// Ending this cancels the entry's uploads.
   CancelScope? transfer;
 
@@ -225,6 +228,7 @@ final class OutboxEntry {
   Future<void>? earlier;
 
   bool get isSend => operation == 'send';
+  bool get withdraws => operation == 'recall' || operation == 'leave';
   bool get needsUpload => uploaded.length < localFiles.length;
   String? get to => fields['to'] as String?;
   String? get conversation => fields['conversation'] as String?;

@@ -184,9 +184,9 @@ final class Roost {
   /// Sends a message to a [conversation] or the user [to]. It completes once the message is in the outbox, even
   /// offline. While the store fails, it completes once a node has the message, or the store works again.
   ///
-  /// [bytes] is a binary body, instead of [body]. [files] come from [upload]. With [keepUnread], a reply in a [thread]
-  /// leaves earlier messages unread. [localFiles] are copied into the outbox, which uploads them. A [streaming] message
-  /// grows with `append`, and ends with `edit`.
+  /// [bytes] is a binary body, instead of [body]. [files] come from [upload]. [localFiles] are copied into the outbox,
+  /// which uploads them. A [streaming] message grows with `append`, and ends with `edit`. Earlier messages stay unread
+  /// until [read]; [keepUnread] has no effect in an upgraded cluster.
   Future<Delivery> send({
     String? to,
     String? conversation,

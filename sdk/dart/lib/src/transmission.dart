@@ -14,6 +14,9 @@ import 'wire.dart';
 /// For each operation, the error which on a retry means that an earlier attempt succeeded.
 const _alreadyAppliedErrors = {'recall': 'not_found', 'leave': 'not_a_member'};
 
+/// The longest wait between two attempts at a limit, since a backend may raise it.
+const longestWaitMs = 60000;
+
 const _unconfirmed = RoostException(
   'unconfirmed',
   'the message may have been stored, and it is too late to repeat it safely',
@@ -48,6 +51,7 @@ final class Transmission {
     }
     if (ok == null) return;
     _engine.noteProgress();
+    _entry.limited = null;
     if (_entry.isSend) {
       final sent = Sent.fromJson(ok);
       if (!_cache.conversations.containsKey(sent.conversation)) {
@@ -83,6 +87,10 @@ final class Transmission {
     try {
       return await _connection.request(_entry.operation, _entry.request);
     } on RoostException catch (error) {
+      if (limitOf(error) case final limit?) {
+        await _waitFor(limit, error.retryAfterMs);
+        return _request();
+      }
       if (_isRetry && error.code == _alreadyAppliedErrors[_entry.operation]) return {};
       _isRetry = true;
       if (error.code != 'not_found' || _entry.localFiles.isEmpty || _hasUploaded) rethrow;
@@ -90,6 +98,20 @@ final class Transmission {
       _entry.uploaded = [];
       return _request();
     }
+  }
+
+  /// Shows the limit, and waits for it or until the entry is discarded.
+  Future<void> _waitFor(String limit, int waitMs) async {
+    if (!_isQueued) return;
+    _entry
+      ..limited = (limit: limit, untilMs: _cache.now + waitMs)
+      // A refused attempt stored nothing.
+      ..firstAttemptMs = null;
+    await _connection.scope.supervise(_cache.write(() => _cache.save(_entry)));
+    final waiting = CancelScope(_connection.scope);
+    await _connection.scope
+        .sleepUntil(waitMs.clamp(100, longestWaitMs), _engine.until(() => !_isQueued, waiting))
+        .whenComplete(() => waiting.end(closedError));
   }
 
   bool _isTooOld(int attemptMs) => _entry.isSend && _cache.now - attemptMs >= _engine.limits.dedupWindowMs * 0.95;

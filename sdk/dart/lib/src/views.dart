@@ -156,6 +156,7 @@ final class Views {
     entry.atMs,
     entry.error,
     operation: entry.operation,
+    limited: entry.error == null ? entry.limited : null,
     isDurable: _cache.isCommitted(entry),
     localFiles: entry.localFiles.map(_cache.stagedFiles.describe).toList(),
   );

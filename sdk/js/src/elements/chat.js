@@ -223,6 +223,8 @@ export class ChatView {
   #threadPane
   /** What a narrow chat returns to after a search. */
   #viewBefore = 'list'
+  /** Whether the page was told that the open conversation is not shown. */
+  #isCovered = false
 
   /** @param {import('./context.js').Context} context @param {RoostChat} chat @param {State} state */
   constructor(context, chat, state) {
@@ -233,7 +235,7 @@ export class ChatView {
     /** @type {import('./talk.js').ChatCallbacks} */
     const callbacks = {
       back: () => this.#showList(),
-      hidden: (conversation) => this.#onConversationHidden(conversation),
+      hidden: () => this.#onConversationHidden(),
       search: () => this.search(this.mainPane.row?.id),
       jump: (seq) => this.jumpTo(seq, true),
       openThread: (root) => this.#openThread(root),
@@ -308,7 +310,18 @@ export class ChatView {
     if (hadFocus && !this.#threadPane.thread) this.mainPane.focus()
     this.#search.draw(this.mainPane.row?.id)
     if (isPending) list?.view?.context.changed()
-    if (isNew) host.emit('roost-open', target ?? null)
+    if (isNew || (this.#isCovered && this.element.dataset.view === 'talk')) {
+      this.#isCovered = false
+      host.emit('roost-open', target ?? null)
+    }
+  }
+
+  /** Tells the page if the list or the search has taken the conversation's place in a narrow chat. */
+  #reportCovered() {
+    if (this.#isCovered || !this.#state.target || !isShown(this.element) || isShown(this.#paneContainer))
+      return
+    this.#isCovered = true
+    this.context.host.emit('roost-open', null)
   }
 
   /** @param {string} [conversation] by default all @param {string} [text] */
@@ -319,6 +332,7 @@ export class ChatView {
     this.#search.open(scope, text)
     this.element.dataset.view = 'list'
     this.draw()
+    this.#reportCovered()
     this.#search.focus('field')
     return true
   }
@@ -372,6 +386,7 @@ export class ChatView {
 
   #showList() {
     this.element.dataset.view = 'list'
+    this.#reportCovered()
     if (this.#search.isOpen) this.#search.focus('hit')
     else this.context.host.partner?.view?.focus()
   }
@@ -383,10 +398,9 @@ export class ChatView {
     this.focus()
   }
 
-  /** @param {string} hiddenId */
-  #onConversationHidden(hiddenId) {
+  #onConversationHidden() {
     if (!this.context.host.partner) return this.focus()
-    this.#chat.open(this.context.listed().find(({ id }) => id !== hiddenId)?.id)
+    this.#chat.open()
     flush()
     this.#showList()
   }

@@ -2,7 +2,7 @@
 // a client.
 
 import { base } from '../connection.js'
-import { handOver, openSuccessor } from '../hand-over.js'
+import { clearCachesOf, handOver, openSuccessor } from '../hand-over.js'
 import { web } from '../platform.js'
 import { claims, userOf } from '../token.js'
 import { Observer } from './observer.js'
@@ -39,6 +39,8 @@ class SharedClient {
   /** The user of the first token. @type {string | undefined} */
   #user
   #onReplaced
+  /** @type {Promise<void> | undefined} */
+  #cleared
   /** @type {Problem | undefined} */
   problem
   /** Whether the token URL now refuses a user that it served before. An outage leaves this unchanged. */
@@ -56,7 +58,7 @@ class SharedClient {
     this.#onReplaced = onReplaced
     this.key = key
     this.source = typeof token === 'function' ? token : undefined
-    const getToken = this.source ?? (() => fetchToken(url ?? '', this.#signOut))
+    const getToken = this.source ?? (() => fetchToken(url ?? '', () => this.#signOut(url ?? '', cluster)))
     const next = user ? () => this.#pickStaticToken() : () => this.#requestToken(getToken)
     this.client = openSuccessor(
       { nodes, name: cluster ?? undefined, user, token: next, backgroundWhenHidden },
@@ -67,11 +69,18 @@ class SharedClient {
     this.#channel.onmessage = () => this.isSignedOut || this.recheck().catch(() => {})
   }
 
-  /** Closes the client, and deletes nothing. */
-  #signOut = () => {
-    if (!this.#user || this.isSignedOut || !sharedClients.has(this)) return
+  /** Closes the client, and deletes what the cluster also has. @param {string} url @param {string | null} cluster */
+  #signOut(url, cluster) {
+    if (this.isSignedOut || !sharedClients.has(this)) return
+    // The browser may forbid `localStorage`.
+    const clear = () => clearCachesOf(url, cluster ?? '').catch(() => {})
+    // The access may have ended while no page was open.
+    if (!this.#user) {
+      this.#cleared ??= clear()
+      return
+    }
     this.isSignedOut = true
-    this.client.close()
+    this.client.close().then(clear, clear)
     this.#channel.postMessage('')
     this.#timer = setInterval(() => document.hidden || this.recheck().catch(() => {}), RECHECK_MS)
     this.#onReplaced()

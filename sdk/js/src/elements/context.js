@@ -7,6 +7,7 @@ import { Avatars } from './avatars.js'
 import { openDialog } from './dialog.js'
 import { isolate } from './direction.js'
 import { el, hasFocus } from './dom.js'
+import { fold, sharedNames } from './namesakes.js'
 import { Observer } from './observer.js'
 import { callHostPage, Outlets } from './outlets.js'
 import { h, render } from './render.js'
@@ -38,6 +39,8 @@ export class Context {
   #extraViews = new Map()
   #avatars
   #isStale = false
+  /** Computed once for each redraw. @type {Set<string> | undefined} */
+  #sharedNames
   isClosed = false
   /** The content of the latest uploads, by file ID, to show until they are sent. @type {Map<string, Blob>} */
   uploaded = new Map()
@@ -92,6 +95,7 @@ export class Context {
 
   /** Schedules a redraw. Calls before the next microtask are coalesced. */
   changed = () => {
+    this.#sharedNames = undefined
     if (this.#isStale) return
     this.#isStale = true
     queueMicrotask(() => {
@@ -126,6 +130,17 @@ export class Context {
     this.host.extension('names')?.(user) ||
     this.foundNames.get(user) ||
     (DELETED.test(user) ? this.say('deletedUser') : user)
+
+  /** A user's ID if another known user has a name that looks the same, and otherwise nothing. @param {string | undefined} user */
+  namesakeId(user) {
+    const name = user && user !== this.client.user && !DELETED.test(user) && this.nameOf(user)
+    if (!name) return ''
+    this.#sharedNames ??= sharedNames(this.client.conversations.value, [
+      ...this.foundNames,
+      ...[...this.#profiles.keys()].map((id) => /** @type {[string, string]} */ ([id, this.nameOf(id)])),
+    ])
+    return this.#sharedNames.has(fold(name)) ? user : ''
+  }
 
   /** The URL of a user's picture; empty for none. @param {string} user */
   pictureOf(user) {

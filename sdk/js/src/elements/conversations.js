@@ -1,6 +1,6 @@
 // `<roost-conversations>`: the user's conversations, and the buttons that start new ones.
 
-import { isPair } from '../items.js'
+import { isPair, unreadOf } from '../items.js'
 import { announcer } from './announcer.js'
 import { directionOf, isolate } from './direction.js'
 import { el, icon, isShown, label, watchFocus } from './dom.js'
@@ -14,7 +14,7 @@ import { h, render } from './render.js'
 import { Rows } from './rows.js'
 import { whenOf } from './time.js'
 import { topicOf } from './topic.js'
-import { showUnread, unreadBadge, unreadOf } from './unread.js'
+import { showUnread, unreadBadge } from './unread.js'
 
 /**
  * @typedef {import('../types.js').Conversation} Conversation
@@ -169,11 +169,14 @@ class ListView {
       selected: isOpen,
     })
     if (custom) return render(node, [custom])
+    const namesake = context.namesakeId(row.with)
     render(node, [
       drawAvatar(context, node, subject),
       h(
         'span',
         { class: 'title', dir: 'auto' },
+        // The ID comes first, since a long name is cut off.
+        namesake && h('bdi', { class: 'namesake' }, `(${namesake}) `),
         subject.title,
         topic && h('span', { class: 'topic' }, ` · ${isolate(topic)}`),
       ),

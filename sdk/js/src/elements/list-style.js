@@ -135,6 +135,7 @@ export const LIST_STYLE = `
   }
 }
 
+.namesake,
 .topic {
   font-weight: 400;
 }

@@ -65,6 +65,12 @@ export const MESSAGE_STYLE = `
   unicode-bidi: plaintext;
 }
 
+/* It stays last, so a long one would push new messages out of sight. */
+.unsent .content {
+  max-height: 11.2em;
+  overflow: hidden;
+}
+
 .bubble .text {
   unicode-bidi: normal;
 }

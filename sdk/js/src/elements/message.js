@@ -47,6 +47,7 @@ const KNOWN_ERRORS = [
 
 /** The texts for the limits that have their own. @type {Record<string, import('./words.js').Key>} */
 const LIMITS = {
+  slow_ms: 'tooSoon',
   user_bytes_per_day: 'tooMuchToday',
   user_file_bytes_per_day: 'tooManyFilesToday',
   user_conversations_per_day: 'tooManyChatsToday',
@@ -60,10 +61,8 @@ const keepFocus = (event) => event.preventDefault()
  * The texts that explain a refused send. The content filter may give a reason with any error code.
  * @param {import('./context.js').Context} context @param {Message} message
  */
-function sendErrorTexts({ say, locale }, { error: code, error_message: why, retry_after_ms, at_ms }) {
+function sendErrorTexts({ say }, { error: code, error_message: why }) {
   if (!code) return []
-  if (code === 'forbidden' && retry_after_ms)
-    return [say('tooSoon', { time: new Date(at_ms + retry_after_ms + 999).toLocaleTimeString(locale) })]
   if (code === 'forbidden' && why) return [say('notSent', { why })]
   return [say(KNOWN_ERRORS.find((known) => known === code) ?? 'refused', { code }), why]
 }
@@ -164,6 +163,7 @@ export class MessageRow {
       system,
       highlighted,
       portrayed: hasAvatar,
+      unsent: message.error || message.limited,
     }))
       node.classList.toggle(name, Boolean(isOn))
     node.part.value = `message ${kind}${highlighted ? ' highlighted' : ''}`

@@ -1,6 +1,7 @@
 // Choosing people by name, with the page's `findPeople`.
 
 import { el, icon, isComposing } from './dom.js'
+import { fold } from './namesakes.js'
 import { drawPerson } from './portrait.js'
 import { h, render } from './render.js'
 
@@ -60,7 +61,7 @@ export class PeopleSearch {
 
 /** The ID, if another of these users has the same name. @param {Context} context @param {string} user @param {string[]} users */
 export const idIfAmbiguous = ({ nameOf }, user, users) =>
-  users.some((other) => other !== user && nameOf(other) === nameOf(user)) && user
+  users.some((other) => other !== user && fold(nameOf(other)) === fold(nameOf(user))) && user
 
 /**
  * A search field with its results. The caller must insert it into the document immediately.

@@ -1,11 +1,13 @@
 // A conversation pane's header: the title, the peer's presence or the member count, and buttons.
 
+import { unreadOf } from '../items.js'
 import { iconButton } from './controls.js'
 import { el, icon } from './dom.js'
+import { PeopleSearch } from './people.js'
 import { drawAvatar } from './portrait.js'
 import { h, render } from './render.js'
 import { topicOf } from './topic.js'
-import { showUnread, unreadBadge, unreadOf } from './unread.js'
+import { showUnread, unreadBadge } from './unread.js'
 
 /**
  * @typedef {import('../types.js').Conversation} Conversation
@@ -17,6 +19,9 @@ export class PaneHeader {
   #otherUnread = unreadBadge()
   /** The user whose presence was last requested. */
   #watched = ''
+  /** The name that was last looked up. */
+  #searched = ''
+  #people
   #context
   #actions
 
@@ -24,6 +29,7 @@ export class PaneHeader {
   constructor(context, actions) {
     this.#context = context
     this.#actions = actions
+    this.#people = new PeopleSearch(context)
   }
 
   /**
@@ -65,6 +71,8 @@ export class PaneHeader {
         { title, conversation, user: other },
         dependencies,
       )
+    if (other && title !== other) this.#findNamesakes(other, title)
+    const namesake = context.namesakeId(other)
     this.title.classList.toggle('hidden-text', Boolean(custom))
     const others =
       host.partner && !isSearching ? context.listed().filter(({ id }) => id !== conversation?.id) : []
@@ -92,6 +100,7 @@ export class PaneHeader {
           h(
             'div',
             { class: 'details' },
+            namesake && h('p', { class: 'detail namesake', dir: 'auto' }, namesake),
             topic && h('p', { class: 'detail topic', dir: 'auto' }, topic),
             this.#detail(conversation, other),
           ),
@@ -104,6 +113,14 @@ export class PaneHeader {
         !context.isObserving &&
         iconButton('info', say('details'), () => actions.details(conversation), { part: 'details' }),
     )
+  }
+
+  /** Asks the page's `findPeople` who else has this name. @param {string} user @param {string} name */
+  #findNamesakes(user, name) {
+    const { client } = this.#context
+    if (name === this.#searched || user === client.user || client.status.value.state !== 'online') return
+    this.#searched = name
+    this.#people.find(name)
   }
 
   /** @param {Conversation | undefined} conversation @param {string | undefined} other */

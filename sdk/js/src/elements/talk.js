@@ -22,7 +22,7 @@ import { showUnread, unreadBadge } from './unread.js'
  * @typedef {import('../roost.js').Target} Target
  * @typedef {object} ChatCallbacks callbacks into the chat that contains the pane
  * @property {() => void} back shows the list
- * @property {(conversation: string) => void} hidden the conversation has left the list
+ * @property {() => void} hidden the conversation has left the list
  * @property {() => void} search
  * @property {(seq: number) => void} jump shows a message in the conversation's pane
  * @property {(root: number) => ChatPane} openThread
@@ -87,7 +87,7 @@ export class ChatPane {
       details: (row) =>
         openDetails(context, row, {
           markUnread: () => this.#markUnread(),
-          left: this.#onLeftCallback(row.id),
+          left: this.#onLeftCallback(),
         }),
     })
     this.#composer = new Composer(context, {
@@ -117,12 +117,14 @@ export class ChatPane {
       const { messages, pendingNavigation } = this.#transcript
       if (!this.#target || pendingNavigation) return undefined
       const history = client.history(this.#target)
-      if (this.#newestButton.hidden) return { history, messages, thread: this.thread }
       const [[first, last], { source }, read] = [
         this.#transcript.log.visibleRange,
         this.#transcript,
         this.row?.read ?? 0,
       ]
+      // Unsent messages come last, and may fill the pane.
+      if (this.#newestButton.hidden)
+        return first?.place ? undefined : { history, messages, thread: this.thread }
       if (!this.thread && first && source && isLoadedAfter(source, read))
         this.#sawFirstUnread ||= first.seq <= (messagesAfter(messages, read)[0]?.seq ?? 0)
       return last && this.#isScrollingThroughUnread
@@ -427,14 +429,11 @@ export class ChatPane {
     })
   }
 
-  /**
-   * Returns a callback that tells the chat that this conversation has left the list, unless another is open by then.
-   * @param {string} id
-   */
-  #onLeftCallback(id) {
+  /** Returns a callback that tells the chat that this conversation has left the list, unless another is open by then. */
+  #onLeftCallback() {
     const target = this.#target
     return () => {
-      if (target === this.#target) this.#chat.hidden(id)
+      if (target === this.#target) this.#chat.hidden()
     }
   }
 

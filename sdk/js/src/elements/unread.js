@@ -4,9 +4,6 @@ import { el } from './dom.js'
 
 export const unreadBadge = () => el('span', { class: 'unread', part: 'unread', hidden: true })
 
-/** A conversation that was marked as unread counts as one. @param {import('../types.js').Conversation | undefined} conversation */
-export const unreadOf = (conversation) => conversation?.unread || Number(conversation?.marked_unread ?? false)
-
 /** @param {(key: 'unread', values: { n: number }) => string} say @param {HTMLElement} badge @param {number} count */
 export function showUnread(say, badge, count) {
   badge.hidden = count <= 0

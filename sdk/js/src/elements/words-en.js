@@ -249,7 +249,7 @@ export const en = {
   noMessages: 'No messages yet.',
   observing: 'You are reading this conversation without being a member.',
   slowMode: 'Slow mode: {time} between messages.',
-  tooSoon: 'Not sent: slow mode is on. Send it again after {time}.',
+  tooSoon: 'Slow mode is on. This will be sent at {time}.',
   conflict: 'The message was changed elsewhere, so your edit was not saved:',
   overwrite: 'Overwrite',
   discardEdit: 'Discard my edit',

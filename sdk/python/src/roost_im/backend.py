@@ -331,8 +331,8 @@ class Backend(Files):
 
         Neither `silent` nor `system` messages count as unread; the latter come from the
         application. `files` are the sender's uploads, or files of messages visible to the
-        sender. `thread` is the `seq` of the thread's root message. With `keep_unread`, a thread
-        reply leaves earlier messages unread.
+        sender. `thread` is the `seq` of the thread's root message. Earlier messages stay unread
+        for the sender; `keep_unread` has no effect in an upgraded cluster.
 
         Once this returns, the message is stored on a majority of the nodes. If it raises
         `Unreachable`, retry with the same `client_id` within a day: it is stored only once.
@@ -512,7 +512,7 @@ class Backend(Files):
         """Acts as a user: `act("ann", "react", conversation=room, seq=7, reaction="+1")`.
 
         Takes the fields of the client protocol's operation, and returns its `ok`. `as_backend`
-        gives a write the backend's permissions.
+        gives it the backend's permissions.
         """
         # Operations that accept a `client_id` are idempotent across retries.
         request: Json = {operation: {"client_id": uuid.uuid4().hex, **fields}}

@@ -1,4 +1,4 @@
-"""Streams a message over HTTP, as its sender. A stop is noticed at the next `append`."""
+"""Streams a message over HTTP, with the backend's permissions. An `append` notices a stop."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class HttpLink:
     life = 0
 
     def __init__(self, act: Callable[..., Json], user: str) -> None:
-        self._act = functools.partial(act, user)
+        self._act = functools.partial(act, user, as_backend=True)
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="roost-stream")
 
     async def connection(self) -> None:

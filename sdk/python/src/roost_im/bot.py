@@ -55,8 +55,11 @@ WEEK_S = 7 * 86_400.0
 # A message is acknowledged once it is answered, so other conversations can run this many items
 # ahead of a slow reply. This is the maximum that nodes allow.
 WINDOW = 4096
-# The longest that one reply waits for slow mode, in total.
-MAX_SLOW_WAIT_S = 600.0
+# A conversation whose slow mode lasts longer acknowledges its messages before they are answered.
+# It would otherwise fill the window, and stop all others.
+MAX_SLOW_WAIT_S = 60.0
+# So many messages wait in such a conversation. Later ones are skipped.
+MAX_SLOW_JOBS = 100
 # Matches the client IDs of replies from a `Bot` or a webhook.
 BOT_CLIENT_ID = re.compile(r"re-\d+-\d+$|bot/")
 # The value of `QUESTION`: a `seq`, and a handler's index.
@@ -143,6 +146,7 @@ class Bot(Files):
     async def serve(self) -> None:
         """Serves until cancelled. Raises on a fatal error."""
         async with self.client as client:
+            client._outbox.on_limit = self._step_aside
             user = await client.user()
             try:
                 while True:
@@ -260,8 +264,9 @@ class Bot(Files):
         del self._lanes[conversation]
 
     async def _take_slot(self, conversation: str) -> None:
-        await self._concurrency.acquire()
-        self._active.add(conversation)
+        if conversation not in self._active:
+            await self._concurrency.acquire()
+            self._active.add(conversation)
 
     def _release_slot(self, conversation: str) -> None:
         if conversation in self._active:
@@ -333,18 +338,28 @@ class Bot(Files):
 
     async def _send(self, item: MessageItem, reply_index: int, content: Json) -> Sent:
         """Sends a reply. While it waits for slow mode, another conversation can have its slot."""
-        conversation, remaining_s = item.message.conversation, MAX_SLOW_WAIT_S
-        while True:
-            try:
-                return await self.client._answer(item, reply_index, content)
-            except Forbidden as error:
-                if error.retry_after is None or error.retry_after >= remaining_s:
-                    raise
-                wait_s = max(error.retry_after, 0.1)
-            remaining_s -= wait_s
-            self._release_slot(conversation)
-            await asyncio.sleep(wait_s)
+        conversation = item.message.conversation
+        try:
+            sent = await self.client._answer(item, reply_index, content)
+        except (Refused, Restored):
             await self._take_slot(conversation)
+            raise
+        await self._take_slot(conversation)
+        return sent
+
+    def _step_aside(self, fields: Json, error: Refused) -> None:
+        """Keeps a conversation's slow mode from holding up the others."""
+        conversation = fields.get("conversation", "")
+        if not isinstance(error, Forbidden) or not (lane := self._lanes.get(conversation)):
+            return
+        self._release_slot(conversation)
+        if (error.retry_after or 0) <= MAX_SLOW_WAIT_S:
+            return
+        for job in lane:
+            if not job.ticket.done:
+                self._spawn(self.client.finish(job.ticket))
+        while len(lane) > MAX_SLOW_JOBS:
+            self._log_rejection(lane.pop().item, error)
 
     def _starter(
         self,
@@ -373,8 +388,6 @@ class Bot(Files):
                 return Run.first(await self._send(item, index, fields), fields)
             except (Forbidden, ClientIdReused) as error:
                 self._check_running(error)
-                if error.retry_after is not None:
-                    raise
             # The bot may not stream here, or an earlier program has sent this reply whole.
             return Whole(self._data, functools.partial(self._send_whole, item, index))
 

@@ -344,10 +344,10 @@ class AsyncClient(Operations, AsyncFiles):
         `reply_to` is the `seq` of the quoted message, and `data` is application-defined. A
         `silent` message neither counts as unread nor causes a notification. `files` are the
         user's uploads, or files forwarded from other messages; with files, `body` is optional.
-        `thread` is the `seq` of the thread's root message. With `keep_unread`, a thread reply
-        leaves earlier messages unread.
+        `thread` is the `seq` of the thread's root message. Earlier messages stay unread until
+        `read`; `keep_unread` has no effect in an upgraded cluster.
 
-        Cancelling the call does not cancel the send.
+        It waits for slow mode and the user's limits. Cancelling the call does not cancel the send.
         """
         options = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(
             thread, keep_unread

@@ -7,6 +7,7 @@ import logging
 import random
 import ssl
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Protocol
 
@@ -35,6 +36,8 @@ CONNECT_TIMEOUT_S = 5.0
 MAX_CONNECT_TIMEOUT_S = 10.0
 # Reconnection jitter for clients that lost the same node.
 JITTER_S = 0.02
+# The longest wait between two attempts at a limit, since a backend may raise it.
+LONGEST_WAIT_S = 60.0
 # The limit on consecutive token rejections. The second attempt uses a fresh token.
 MAX_TOKEN_REJECTIONS = 2
 CLOSED = End("closed", "the client was closed", reconnect=False)
@@ -110,11 +113,17 @@ class Link:
         return await asyncio.shield(self._connection)
 
     async def attempt(
-        self, operation: str, fields: Json, waits: Backoff, life: int | None = None
+        self,
+        operation: str,
+        fields: Json,
+        waits: Backoff,
+        life: int | None = None,
+        on_limit: Callable[[Refused], None] | None = None,
     ) -> Json | None:
         """Makes one attempt. Returns None if it was lost or deferred, and may be retried now.
 
-        Raises `Restored` if the epoch `life` is given and is no longer current.
+        Raises `Restored` if the epoch `life` is given and is no longer current. Calls `on_limit`
+        before it waits for slow mode or one of the user's limits.
         """
         connection = await self.connection()
         if life is not None and life != self.life:
@@ -124,12 +133,18 @@ class Link:
         except Lost:
             return None
         except Refused as error:
+            is_slow_mode = not error.retry and error.retry_after is not None
             # A rate-limited search is not retried: the limit may last a minute, too long to wait.
-            if not error.retry or (operation, error.code) == ("search", "rate_limited"):
+            is_search = (operation, error.code) == ("search", "rate_limited")
+            if is_search or not (error.retry or is_slow_mode):
                 raise
-            if error.code != "rate_limited":  # which is about the user, not about the node
+            # A limit is about the user, not about the node.
+            if error.code != "rate_limited" and not is_slow_mode:
                 connection.put_off()
-            await asyncio.sleep(waits.next(error.retry_after))
+            elif on_limit is not None:
+                on_limit(error)
+            wait_s = error.retry_after and min(error.retry_after, LONGEST_WAIT_S)
+            await asyncio.sleep(waits.next(wait_s))
             return None
 
     async def call(self, operation: str, fields: Json, *, sequences: bool = False) -> Json:

@@ -185,9 +185,13 @@ class Operations:
         ok = await self._link.call("conversation", {"conversation": conversation})
         return Conversation.parse(ok["conversation"], ok.get("banned", ()))
 
-    async def unread(self, *, label: str | None = None) -> int:
-        """How many messages the user has not read, in all conversations or with a `label`."""
-        return int((await self._link.call("unread", given(label=label)))["unread"])
+    async def unread(self, *, label: str | None = None, muted: bool = True) -> int:
+        """How many messages the list shows as unread, in all conversations or with a `label`.
+
+        `muted=False` leaves out the conversations whose notifications are off.
+        """
+        fields = given(label=label, muted=None if muted else False)
+        return int((await self._link.call("unread", fields))["unread"])
 
     async def arrange(
         self,
@@ -256,7 +260,10 @@ class Operations:
         return Changed.parse(ok)
 
     async def set_retention(self, conversation: str, retention: Retention) -> None:
-        """Sets a conversation's retention, which also applies to existing messages."""
+        """Sets a conversation's retention, which also applies to existing messages.
+
+        In a direct conversation, a shorter one covers only later messages: see `new_ttl_ms`.
+        """
         fields = {"conversation": conversation, "retention": as_written(retention)}
         await self._link.call("set_retention", fields)
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
+from collections.abc import Callable
 from dataclasses import replace
 
 from roost_im.backoff import Backoff
@@ -23,6 +24,8 @@ log = logging.getLogger("roost_im")
 
 # The fraction of the nodes' deduplication window that the client relies on.
 TRUSTED = 0.9
+# A wait for a limit is logged from this length on.
+LOGGED_WAIT_S = 2.0
 
 
 class Outbox:
@@ -42,6 +45,8 @@ class Outbox:
         self._stale_replies: set[str] = set()
         self.user = ""
         self.dedup_ms = 0
+        # Called with a message's fields at each refusal that it waits for.
+        self.on_limit: Callable[[Json, Refused], None] = lambda _fields, _error: None
 
     def __len__(self) -> int:
         return len(self._results)
@@ -129,7 +134,15 @@ class Outbox:
 
     async def _send(self, lane: deque[Outgoing]) -> Sent:
         """Retries a lane's first message until there is a response."""
-        backoff = Backoff()
+        backoff, logged = Backoff(), False
+
+        def on_limit(error: Refused) -> None:
+            nonlocal logged
+            if not logged and (error.retry_after or 0) >= LOGGED_WAIT_S:
+                logged = True
+                log.warning("a message waits for %.0f s: %s", error.retry_after, error)
+            self.on_limit(lane[0].fields, error)
+
         while True:
             await self._link.connection()
             message = lane[0]
@@ -147,7 +160,8 @@ class Outbox:
                 if sent is not None:
                     return sent
             fields = {**message.fields, "client_id": message.client_id}
-            if (ok := await self._link.attempt("send", fields, backoff, epoch)) is not None:
+            ok = await self._link.attempt("send", fields, backoff, epoch, on_limit)
+            if ok is not None:
                 return Sent.parse(ok)
 
     def _mark_attempted(self, message: Outgoing) -> Outgoing:

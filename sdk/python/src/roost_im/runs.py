@@ -32,7 +32,10 @@ class Run:
 
 
 async def restart(link: Requests, conversation: str, seq: int, client_id: str | None) -> Run:
-    """Makes a message stream again, without its text, status and sources."""
+    """Makes a message stream again, without its text, status and sources.
+
+    The cluster restores them if the run ends without text.
+    """
     message = await read_message(link, conversation, seq)
     if message is None:
         raise NotFound("not_found", "there is no such message")

@@ -101,7 +101,7 @@ class Stream:
         await asyncio.sleep(0)
 
     async def finish(self) -> Sent | None:
-        """Stores the whole text. Without any, it recalls the message and returns None."""
+        """Stores the whole text. Without any, it recalls a new message, and returns None."""
         await self._add(self._decoder.decode(b"", final=True))
         if self._draft is None:
             return None
@@ -256,7 +256,7 @@ class Draft:
         await self._stop_appending()
         self.check()
         try:
-            if self.is_blank and not self._complete:
+            if self.is_blank and not self._complete and self._edited_at_ms is None:
                 await self._link.call("recall", self._request(), sequences=True)
             else:
                 await self._end({"body": self._text.decode()}, self._data)
@@ -277,11 +277,13 @@ class Draft:
         return {**self._message_ref, "client_id": uuid.uuid4().hex, **given(**fields)}
 
     async def _end(self, change: Json, data: Mapping[str, str]) -> None:
-        if not self._complete:
-            await self._edit(
-                {**change, "data": without(data, STATUS) if self._changes_data else None}
-            )
-            self._complete = True
+        if self._complete:
+            return
+        # A restart that ends without text gets its former body and data back.
+        is_restored = self._edited_at_ms is not None and not change["body"].strip()
+        has_data = self._changes_data and not is_restored
+        await self._edit({**change, "data": without(data, STATUS) if has_data else None})
+        self._complete = True
 
     async def _edit(self, change: Json) -> None:
         """Edits the message, unless another run has begun."""

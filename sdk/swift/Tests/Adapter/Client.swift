@@ -41,7 +41,7 @@ import RoostIM
         case "search": return ["messages": try await roost.search(fields.require("text")).hits.map(\.message.snapshot)]
         case "history": return ["count": HistoryPage(json: try await roost.call("history", ["conversation": id]))!.messages.count]
         case "call": return try await roost.call(fields.require("name"), fields["fields"])
-        case "unread": return ["unread": try await roost.unreadCount(label: fields.require("label"))]
+        case "unread": return ["unread": try await roost.unreadCount(label: fields.get("label"), muted: fields.get("muted") ?? true)]
         case "set_terms": try await roost.changeConversation(id, terms: Terms(react: .admins, slowMs: fields.get("slow_ms")))
         case "set_profile": try await roost.setProfile(name: fields.get("name"))
         case "set_push": try await roost.setPush(token: fields.get("token"), service: fields.get("service"))
@@ -205,7 +205,7 @@ extension Outgoing {
     var snapshot: JSON {
         [
             "operation": operation.rawValue, "client_id": id, "body": body, "error": error?.code.rawValue,
-            "paths": localFiles.map(\.url.path), "conflict": isConflict, "durable": isDurable,
+            "paths": localFiles.map(\.url.path), "conflict": isConflict, "durable": isDurable, "limit": limited?.limit,
         ]
     }
 }

@@ -24,6 +24,8 @@ public struct Outgoing: Identifiable, Equatable, Sendable {
     public var seq: Int? { fields.get("seq") }
     /// Whether this edit failed because the message had changed. `retry` then overwrites the version that the device has now.
     public var isConflict: Bool { operation == .edit && error?.code == .alreadyExists }
+    /// Why it waits, if a node has refused it for now. It can be discarded meanwhile.
+    public var limited: LimitWait? { error == nil ? lastLimit : nil }
     public var date: Date { Date(ms: atMs) }
 
     var key: Int
@@ -32,6 +34,20 @@ public struct Outgoing: Identifiable, Equatable, Sendable {
     var firstAttemptMs: Int?
     /// The IDs of `localFiles`, once all are uploaded.
     var fileIDs: [String] = []
+    /// The limit that refused the last attempt. It is not persisted.
+    var lastLimit: LimitWait?
+
+    var withdraws: Bool { operation == .recall || operation == .leave }
+}
+
+/// A wait for a limit.
+public struct LimitWait: Equatable, Sendable {
+    /// One of the user's limits, such as `user_bytes_per_day`, or the conversation's `slow_ms`.
+    public let limit: String
+    let untilMs: Int
+
+    /// When the entry will be sent.
+    public var until: Date { Date(ms: untilMs) }
 }
 
 /// A message that the outbox has accepted. It is sent even if nobody waits.

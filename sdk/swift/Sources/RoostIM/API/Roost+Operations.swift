@@ -32,7 +32,7 @@ extension Roost {
         return try await call("change_conversation", fields).decoded()
     }
 
-    /// Sets how long messages are kept, including existing ones.
+    /// Sets how long messages are kept, including existing ones. In a direct conversation, a shorter time covers only later ones.
     public func setRetention(_ retention: Retention, in conversation: String) async throws {
         try await call("set_retention", ["conversation": conversation, "retention": retention])
     }
@@ -50,11 +50,11 @@ extension Roost {
         try await call("set_notifications", ["conversation": conversation, "on": on, "mentions": mentions])
     }
 
-    /// The server's total of unread messages.
-    public func unreadCount() async throws -> Int { try await call("unread").require("unread") }
-
-    /// The total in the conversations with a label. Nodes before 0.1.5 ignore it.
-    public func unreadCount(label: String) async throws -> Int { try await call("unread", ["label": label]).require("unread") }
+    /// The server's count of the messages that the list shows as unread, in all conversations or in those with `label`.
+    /// Without `muted`, it leaves out the conversations whose notifications are off.
+    public func unreadCount(label: String? = nil, muted: Bool = true) async throws -> Int {
+        try await call("unread", ["label": label, "muted": muted]).require("unread")
+    }
 
     // MARK: Members
 

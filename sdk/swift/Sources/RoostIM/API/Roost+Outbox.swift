@@ -13,7 +13,7 @@ extension Roost {
         return receipt
     }
 
-    /// Replaces a message's body, its data or both. If the message has changed meanwhile, this throws `alreadyExists` and the edit stays
+    /// Replaces a message's body, its data or both. If that field has changed meanwhile, this throws `alreadyExists` and the edit stays
     /// in `pendingChanges`; see `Outgoing.isConflict`.
     public func edit(_ seq: Int, in conversation: String, body: String? = nil, data: [String: String]? = nil) async throws {
         try await edit(seq, in: conversation, body: body, data: data, version: nil)

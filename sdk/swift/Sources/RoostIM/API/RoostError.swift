@@ -48,6 +48,15 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
     /// Whether the request's target does not exist or is not visible to the user.
     var isNotFound: Bool { code == .notAMember || code == .notFound }
 
+    /// The limit that a write must wait for, if this refusal names one.
+    var limit: String? {
+        guard code == "rate_limited" else {
+            return isRetryable || retryAfterMs <= 0 ? nil : code == .forbidden ? "slow_ms" : code.rawValue
+        }
+        let name = message.prefix { $0.isLetter || $0 == "_" }
+        return message.dropFirst(name.count).hasPrefix(": ") ? String(name) : nil
+    }
+
     init(_ code: Code, _ message: String) {
         self.code = code
         self.message = message

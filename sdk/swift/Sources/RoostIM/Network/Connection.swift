@@ -76,12 +76,16 @@ import FoundationNetworking
     }
 
     /// Retries a request after retryable errors, as long as this connection lasts and `shouldRetry` agrees.
-    func retrying(_ operation: String, _ fields: JSON = [:], shouldRetry: @RoostActor () -> Bool = { true }) async throws -> JSON {
+    /// With `throwsAtLimit`, the caller waits for the user's limits.
+    func retrying(_ operation: String, _ fields: JSON = [:], throwsAtLimit: Bool = false, shouldRetry: @RoostActor () -> Bool = { true })
+        async throws -> JSON
+    {
         var failures = 0
         while true {
             do {
                 return try await request(operation, fields)
             } catch let error as RoostError where error.isRetryable && ended == nil {
+                if throwsAtLimit, error.limit != nil { throw error }
                 let delay = max(error.retryAfterMs, backoffMs(failures, limit: 5_000))
                 try? await withTimeout(ms: delay) { try await self.store.monitor.wait { self.ended != nil } }
                 try check()

@@ -94,10 +94,11 @@ extension Store {
             try modify(thread, in: &conv) { root in
                 if seq > root.lastReply ?? 0 { root.json.merge(["last_reply": seq, "reply_count": root.replyCount + 1]) }
             }
-        } else if !isOwn, !message.system {
+        }
+        if !isOwn, !message.system, conv.reads[message.sender] ?? 0 == seq - 1 {
             conv.advanceReadPosition(of: message.sender, to: seq)
         }
-        guard var summary = conv.summary, seq == summary.tail + 1, !message.silent, !message.system, !isOwn || thread == nil else {
+        guard var summary = conv.summary, seq == summary.tail + 1, !message.silent, !message.system else {
             conv.isStale = true
             return
         }
@@ -106,7 +107,7 @@ extension Store {
         summary.json["hidden"] = .null
         summary.json["active_at_ms"] = conv.sortKey.json
         if isOwn {
-            summary.markRead(to: seq)
+            if summary.read == seq - 1, !summary.markedUnread { summary.markRead(to: seq) } else { conv.isStale = true }
         } else {
             summary.json["unread"] = .int(summary.unread + 1)
             if message.mentions.contains(where: user.isSame) { summary.json["mentions"] = .int(summary.mentions + 1) }

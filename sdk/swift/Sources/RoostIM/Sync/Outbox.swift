@@ -67,7 +67,7 @@ import Foundation
         if let error = entry.error {
             if error.code == .restored { throw error }
             if entry.isConflict { try conditions.renew(&entry) }
-            (entry.error, entry.firstAttemptMs, entry.fileIDs) = (nil, nil, [])
+            (entry.error, entry.firstAttemptMs, entry.fileIDs, entry.lastLimit) = (nil, nil, [], nil)
             try store.transaction { try store.save(entry) }
         }
         return receipt(for: entry)

@@ -1,5 +1,8 @@
 /// Transmits the outbox: one entry of each conversation at a time, after its uploads.
 @RoostActor final class Sender {
+    /// The longest wait between two attempts at a limit, since a backend may raise it.
+    private static let longestWaitMs = 60_000
+
     let uploadProgress = Live<[String: Double]>([:])
 
     private let store: Store
@@ -56,11 +59,14 @@
 
     /// The entries that can be transmitted now. Also starts the uploads of entries that are next in their conversation.
     private func nextEntries() -> [Outgoing] {
-        var (lanes, ready) = (Set<Chat>(), [Outgoing]())
+        var (lanes, held, ready) = (Set<Chat>(), Set<Chat>(), [Outgoing]())
         for entry in store.entries where entry.error == nil && responses[entry.id] == nil {
             guard inFlight.count + ready.count < 32 else { break }
             let lane = store.conversation(of: entry.chat).map(Chat.conversation) ?? entry.chat
-            guard lanes.insert(lane).inserted, !inFlight.contains(entry.id), !calls.mustPrecede(entry) else { continue }
+            if waitsLong(entry), !lanes.contains(lane) { held.insert(lane) }
+            // A recall or a leave passes the entries that a limit holds for long.
+            let passes = entry.withdraws && held.remove(lane) != nil
+            guard lanes.insert(lane).inserted || passes, !inFlight.contains(entry.id), !calls.mustPrecede(entry) else { continue }
             if entry.fileIDs.count < entry.localFiles.count {
                 if uploads[entry.id] == nil, uploads.count < 2 { uploads[entry.id] = Task { await upload(entry) } }
             } else if connections.isCurrent || !isPastDedupWindow(entry) {
@@ -113,12 +119,13 @@
                 }
             }
             if response == .null {
-                response = try await connection.retrying(entry.operation.rawValue, fields) {
+                response = try await connection.retrying(entry.operation.rawValue, fields, throwsAtLimit: true) {
                     isRetry = true
                     return store.entry(entry.id).map { !isPastDedupWindow($0) } ?? false
                 }
             }
         } catch let error as RoostError where error.code != .badFrame {
+            if let limit = error.limit { return try await wait(entry.id, for: limit, ms: error.retryAfterMs, on: connection) }
             if error.isRetryable { return }
             // An upload may have expired, so repeat them. One that is still valid costs only a single request.
             if error.code == .notFound, !entry.fileIDs.isEmpty, reuploaded.insert(entry.id).inserted {
@@ -135,6 +142,18 @@
         let tail = try await connection.tail()
         responses[entry.id] = (nil, tail)
     }
+
+    /// Shows the limit, and waits for it or until the entry is discarded. The entry is then transmitted anew.
+    private func wait(_ id: String, for limit: String, ms: Int, on connection: Connection) async throws {
+        let wait = LimitWait(limit: limit, untilMs: store.now + ms)
+        // A refused attempt stored nothing.
+        try store.transaction { try store.updateEntry(id) { ($0.lastLimit, $0.firstAttemptMs) = (wait, nil) } }
+        try? await withTimeout(ms: min(max(ms, 100), Self.longestWaitMs)) {
+            try await self.store.monitor.wait { self.store.entry(id) == nil || connection !== self.connection }
+        }
+    }
+
+    private func waitsLong(_ entry: Outgoing) -> Bool { !entry.withdraws && (entry.limited?.untilMs ?? 0) - store.now > Self.longestWaitMs }
 
     private func confirm(_ entry: Outgoing, _ sent: Sent) throws {
         outbox.confirm(entry.id, sent.json)

@@ -89,19 +89,22 @@ private fun Cache.applyMessage(conv: ConversationRecord, json: JSONObject, messa
     put(conv, json, message)
     conv.validFrom = minOf(conv.validFrom, message.seq)
     if (isOwn) dequeue(message.clientId, (conv to message).takeIf { message.seq > conv.clearedTo })?.to?.let { conv.peer = it }
-    if (!isOwn && message.thread == null && !message.system) conv.advanceReadPosition(message.sender, message.seq)
+    if (!isOwn && !message.system && (conv.reads[message.sender] ?: 0) == message.seq - 1) conv.advanceReadPosition(message.sender, message.seq)
     val root = message.thread?.let { message(conv, it) }
     if (root != null && message.seq > root.optLong("last_reply")) put(conv, root.put("last_reply", message.seq).increment("reply_count"))
 
     conv.advanceSortKey(message.seq, message.atMs)
-    if (message.seq - 1 != conv.tail || message.silent || message.system || (isOwn && message.thread != null)) {
+    if (message.seq - 1 != conv.tail || message.silent || message.system) {
         conv.isStale = true
     } else {
         conv.edit {
-            put("tail", message.seq).put("last", json).put("active_at_ms", message.atMs).increment("unread").remove("hidden")
-            if (user in message.mentions) increment("mentions")
+            put("tail", message.seq).put("last", json).put("active_at_ms", message.atMs).remove("hidden")
+            if (!isOwn) increment("unread")
+            if (!isOwn && user in message.mentions) increment("mentions")
         }
-        if (isOwn) conv.markRead(message.seq)
+        val advances = isOwn && conv.summary?.let { it.read == message.seq - 1 && !it.markedUnread } == true
+        if (advances) conv.markRead(message.seq)
+        if (isOwn && !advances) conv.isStale = true
         conv.refreshAt = minOf(conv.refreshAt, conv.expiry(message))
     }
 }

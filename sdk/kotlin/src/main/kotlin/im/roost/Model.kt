@@ -143,10 +143,16 @@ public data class Outgoing internal constructor(
     val localFiles: List<LocalFile>,
     /** False while it is only in memory; see [Roost.isDurable]. */
     val isDurable: Boolean,
+    /** Why it waits, if a node has refused it for now. It can be discarded meanwhile. */
+    val limited: LimitWait?,
 ) {
     /** Whether this edit failed because the message had changed. [Roost.retry] then overwrites the version that the device has now. */
     val isConflict: Boolean get() = isConflict(operation, error)
 }
+
+/** A wait until [untilMs] for a [limit]: one of the user's, such as `user_bytes_per_day`, or the conversation's `slow_ms`. */
+@ConsistentCopyVisibility
+public data class LimitWait internal constructor(val limit: String, val untilMs: Long)
 
 /** A message that the outbox has accepted. It is sent whether or not anybody awaits it. */
 public class Delivery internal constructor(public val clientId: String, private val result: suspend () -> Sent) {

@@ -136,7 +136,7 @@ public suspend fun Roost.changeConversation(
     ),
 )
 
-/** Sets how long the server keeps messages, including existing ones. */
+/** Sets how long the server keeps messages, including existing ones. In a direct conversation, a shorter time covers only later ones. */
 public suspend fun Roost.setRetention(conversation: String, retention: Retention) {
     callIn(conversation, "set_retention", "retention" to retention)
 }
@@ -181,8 +181,12 @@ public suspend fun Roost.bannedUsers(conversation: String): List<String> = callI
 public suspend fun Roost.fetchConversations(after: String? = null, label: String? = null): ConversationsPage =
     ConversationsPage.fromJson(call("conversations", mapOf("order" to "activity", "after" to after, "label" to label)))
 
-/** The server's count of unread messages in all conversations, or in those with [label]. Nodes before 0.1.5 ignore [label]. */
-public suspend fun Roost.unreadCount(label: String? = null): Long = call("unread", mapOf("label" to label)).getLong("unread")
+/**
+ * The server's count of the messages that the list shows as unread, in all conversations or in those with [label]. Without [muted], it leaves out the
+ * conversations whose notifications are off.
+ */
+public suspend fun Roost.unreadCount(label: String? = null, muted: Boolean = true): Long =
+    call("unread", mapOf("label" to label, "muted" to muted.takeUnless { it })).getLong("unread")
 
 /** Adds text to a streaming message at [offset], in bytes of UTF-8. Returns the offset to continue from. */
 public suspend fun Roost.append(conversation: String, seq: Long, offset: Long, body: String): Long =

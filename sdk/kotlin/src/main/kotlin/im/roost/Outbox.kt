@@ -65,6 +65,7 @@ internal class Outbox(private val engine: Engine) {
         cache.write {
             if (isConflict(entry.operation, error)) conditions.renew(entry)
             entry.error = null
+            entry.limited = null
             entry.firstAttemptMs = null
             cache.save(entry)
         }
@@ -112,7 +113,14 @@ internal class Outbox(private val engine: Engine) {
             val sent = entry.sent ?: return@filter false
             cache.conversations[sent.conversation]?.let { !it.isStale && (it.tail ?: 0) >= sent.seq } ?: true
         }
-        if (confirmed.isNotEmpty()) cache.write { for (entry in confirmed) cache.dequeue(entry.clientId) }
+        if (confirmed.isNotEmpty()) cache.write { for (entry in confirmed) cache.dequeue(entry.clientId, stored(entry)) }
+    }
+
+    /** A confirmed send's message, if a summary or a page has brought it before its item. */
+    private fun stored(entry: OutboxEntry): Pair<ConversationRecord, Message>? {
+        val sent = entry.sent ?: return null
+        val conv = cache.conversations[sent.conversation] ?: return null
+        return cache.message(conv, sent.seq)?.let { cache.markDirty(conv.id) to Message.fromJson(it) }
     }
 
     fun close() = results.values.forEach { it.completeExceptionally(closed()) }
@@ -123,8 +131,12 @@ internal class Outbox(private val engine: Engine) {
             while (true) {
                 val version = engine.version
                 inFlight.removeAll { it.transmission?.isCompleted != false }
-                val lanes = inFlight.mapTo(HashSet(), ::lane)
-                val next = cache.outbox.values.filter { it.error == null && it.sent == null && lanes.add(lane(it)) }
+                val held = inFlight.filter(::waitsLong).mapTo(HashSet(), ::lane)
+
+                // A recall or a leave passes the entries that a limit holds for long.
+                fun laneOf(entry: OutboxEntry) = lane(entry).let { if (entry.withdraws && it in held) "past $it" else it }
+                val lanes = inFlight.mapTo(HashSet(), ::laneOf)
+                val next = cache.outbox.values.filter { it.error == null && it.sent == null && lanes.add(laneOf(it)) }
                 for (entry in next) {
                     if (inFlight.size >= BATCH_SIZE) break
                     if (entry.needsUpload && inFlight.count { it.needsUpload } >= MAX_UPLOADS) continue
@@ -185,6 +197,8 @@ internal class Outbox(private val engine: Engine) {
         val changeResult = Sent(entry.conversation.orEmpty(), entry.fields.optLong("seq"), entry.atMs, false)
         return Delivery(entry.clientId) { result.await().let { if (entry.isSend) Sent.fromJson(it) else changeResult } }
     }
+
+    private fun waitsLong(entry: OutboxEntry) = !entry.withdraws && (entry.limited?.untilMs ?: 0) - cache.now > LONGEST_WAIT_MS
 
     /** An entry's ordering key. A user and the direct conversation with that user share one. */
     private fun lane(entry: OutboxEntry) = (entry.to ?: cache.conversations[entry.conversation]?.peer)?.let { "to $it" } ?: "in ${entry.conversation}"

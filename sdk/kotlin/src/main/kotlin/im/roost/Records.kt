@@ -146,6 +146,7 @@ internal class OutboxEntry(val key: Long, json: JSONObject) {
     val fields: JSONObject = json.getJSONObject("fields")
     val operation = json.text("operation") ?: "send"
     val isSend = operation == "send"
+    val withdraws = operation == "recall" || operation == "leave"
     val clientId: String = json.text("id") ?: fields.getString("client_id")
     val localFiles = json.objects("local_files")
     val to = fields.text("to")
@@ -156,6 +157,9 @@ internal class OutboxEntry(val key: Long, json: JSONObject) {
 
     /** The response to this send on the current connection. It is not persisted. */
     var sent: Sent? = null
+
+    /** The limit that refused the last attempt. It is not persisted. */
+    var limited: LimitWait? = null
 
     /** The IDs of [localFiles] at the server. */
     var uploaded = json.texts("uploaded")
@@ -173,7 +177,7 @@ internal class OutboxEntry(val key: Long, json: JSONObject) {
     fun toOutgoing(stagedFiles: StagedFiles, isDurable: Boolean) = Outgoing(
         clientId, to, conversation, fields.text("body"), fields.text("content_type"), fields.long("reply_to"), fields.long("thread"),
         fields.optJSONObject("data")?.strings().orEmpty(), files.map { (it as? JSONObject)?.text("id") ?: "$it" }, atMs, error,
-        operation, fields.long("seq"), localFiles.map(stagedFiles::describe), isDurable,
+        operation, fields.long("seq"), localFiles.map(stagedFiles::describe), isDurable, limited.takeIf { error == null },
     )
 
     fun toJson() = json(

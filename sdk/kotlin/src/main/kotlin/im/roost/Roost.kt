@@ -125,7 +125,7 @@ public class Roost private constructor(internal val engine: Engine) {
      *
      * @param bytes a binary body, instead of [body].
      * @param files what [upload] returned.
-     * @param keepUnread whether a reply in a [thread] leaves earlier messages unread.
+     * @param keepUnread has no effect in an upgraded cluster, where earlier messages stay unread until [read].
      * @param localFiles are copied into the outbox, which uploads them.
      * @param streaming such a message grows with [append], and ends with [edit].
      */

@@ -20,6 +20,13 @@ public class RoostException internal constructor(
     internal constructor(error: JSONObject) :
         this(error.text("code") ?: "other", error.text("message").orEmpty(), error.flag("retry"), error.long("retry_after_ms") ?: 0)
 
+    /** The limit that a write must wait for, if this refusal names one. */
+    internal val limit get() = when {
+        code == "rate_limited" -> Regex("^(\\w+): ").find(detail)?.groupValues?.get(1)
+        !isRetryable && retryAfterMs > 0 -> if (code == "forbidden") "slow_ms" else code
+        else -> null
+    }
+
     internal fun toJson() = json("code" to code, "message" to detail)
 }
 

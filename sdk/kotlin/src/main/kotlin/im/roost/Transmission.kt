@@ -4,12 +4,16 @@ import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.async
 import kotlinx.coroutines.cancel
 import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.delay
 import kotlinx.coroutines.ensureActive
 import kotlinx.coroutines.flow.update
 import kotlinx.coroutines.joinAll
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.withContext
 import org.json.JSONObject
+
+/** The longest wait between two attempts at a limit, since a backend may raise it. */
+internal const val LONGEST_WAIT_MS = 60_000L
 
 /** Transmits one outbox entry on one connection: uploads its files, sends its request, and records the outcome. */
 internal class Transmission(private val engine: Engine, private val session: Session, private val entry: OutboxEntry) {
@@ -22,7 +26,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
     suspend fun run() {
         entry.earlier.joinAll()
         val ok = try {
-            retrying { request() } ?: return
+            requestWithinLimits() ?: return
         } catch (error: RoostException) {
             currentCoroutineContext().ensureActive()
             // A rejected token fails the connection, not the message.
@@ -31,6 +35,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
             return
         }
         engine.noteProgress()
+        entry.limited = null
         if (entry.isSend) {
             val sent = Sent.fromJson(ok)
             if (sent.conversation !in cache.conversations) cache.write { cache.markDirty(sent.conversation).peer = entry.to }
@@ -48,6 +53,23 @@ internal class Transmission(private val engine: Engine, private val session: Ses
         }
     }
 
+    private suspend fun requestWithinLimits(): JSONObject? {
+        while (true) {
+            try {
+                return retrying { request() }
+            } catch (reached: LimitReached) {
+                if (!isQueued) return null
+                entry.limited = LimitWait(reached.limit, cache.now + reached.waitMs)
+                // A refused attempt stored nothing.
+                entry.firstAttemptMs = null
+                cache.write { cache.save(entry) }
+                delay(reached.waitMs.coerceIn(100, LONGEST_WAIT_MS))
+            }
+        }
+    }
+
+    private class LimitReached(val limit: String, val waitMs: Long) : Exception()
+
     private suspend fun request(): JSONObject? {
         // A failing store may have lost the time of an earlier attempt.
         if (entry.firstAttemptMs == null && isTooOld(entry.atMs)) findInHistory(entry.atMs)?.let { return it }
@@ -62,6 +84,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
         try {
             return connection.request(entry.operation, entry.request)
         } catch (error: RoostException) {
+            error.limit?.let { throw LimitReached(it, error.retryAfterMs) }
             if (isRetry && error.code == ALREADY_DONE[entry.operation]) return JSONObject()
             isRetry = true
             if (error.code != "not_found" || entry.localFiles.isEmpty() || hasUploaded) throw error

@@ -1,0 +1,130 @@
+// The chat page marks as read only what it shows, tells namesakes apart, and keeps no history past a sign-in's end.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { until, visit } from '../support.js'
+import { accept, heading, openChat, press, sees, setUpTeam, signedInAs } from './support.js'
+
+/** @typedef {import('playwright-core').Page} Page */
+
+const { browser, cluster, origin, invite } = await setUpTeam(1)
+await cluster.call('PUT', '/v1/policies', { directory: 'anyone' })
+/** Three times as long as a message must be in sight. Nothing tells that a page has marked nothing. */
+const UNSEEN_MS = 1_500
+
+/** @param {string} user @param {import('playwright-core').BrowserContextOptions} [options] */
+const join = async (user, options) => accept(await visit(browser, await invite(user, user), options), user)
+
+/** @param {string} user @param {string} name @returns {Promise<string>} */
+const group = async (user, name) =>
+  (await cluster.act('boss', 'create_conversation', { kind: 'group', name, members: [user] })).conversation
+
+/** @param {string} user */
+async function unreadAfterAWhile(user) {
+  await sleep(UNSEEN_MS)
+  return (await cluster.act(user, 'unread', {})).unread
+}
+
+/** Whether a record of the origin's databases has this text. @param {Page} page @param {string} text */
+const stores = (page, text) =>
+  page.evaluate(async (text) => {
+    /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
+    const done = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
+    const records = []
+    for (const { name = '' } of await indexedDB.databases()) {
+      const db = await done(indexedDB.open(name))
+      for (const one of db.objectStoreNames)
+        records.push(await done(db.transaction(one).objectStore(one).getAll()))
+      db.close()
+    }
+    return JSON.stringify(records).includes(text)
+  }, text)
+
+test('on a phone, a reload of the list opens no chat', async () => {
+  const page = await join('ann', { viewport: { width: 380, height: 700 } })
+  const conversation = await group('ann', 'Trio')
+  for (const _ of ['first', 'the same again']) {
+    await openChat(page, 'Trio')
+    await page.reload()
+    await page.locator('[part~=back]').click()
+    await page.getByRole('option', { name: 'Trio' }).waitFor()
+  }
+  await openChat(page, 'Trio')
+  await page.locator('[part~=back]').click()
+  await cluster.act('boss', 'send', { conversation, body: 'news' })
+  await page.reload()
+  await page.getByRole('option', { name: 'news' }).waitFor()
+  assert.equal(await unreadAfterAWhile('ann'), 1)
+})
+
+test('leaving a group opens no other chat', async () => {
+  const page = await join('ben')
+  await group('ben', 'Old team')
+  await cluster.act('boss', 'send', { to: 'ben', body: 'unseen' })
+  await openChat(page, 'Old team')
+  await press(page, 'Details')
+  await page.locator('[part~=leave]').click()
+  await page
+    .getByRole('dialog')
+    .last()
+    .getByRole('button', { name: /^Leave/ })
+    .click()
+  await page.getByText('Select a chat to start').waitFor()
+  assert.equal(await unreadAfterAWhile('ben'), 1)
+})
+
+test('refused messages that fill the pane keep new ones unread, and a single long one does not hide them', async () => {
+  const page = await join('cat')
+  const conversation = await group('cat', 'Trio')
+  await openChat(page, 'Trio')
+  /** @param {number} count */
+  const refuse = (count) =>
+    page.evaluate(`Promise.allSettled(Array.from({ length: ${count} }, () =>
+      document.querySelector('roost-chat').client.send({ conversation: '${conversation}', body: '长'.repeat(22_000) })))`)
+  await refuse(1)
+  await cluster.act('boss', 'send', { conversation, body: 'in sight' })
+  await until('it is read', async () => !(await cluster.act('cat', 'unread', {})).unread)
+  assert.ok(((await page.getByRole('feed').getByText('in sight').boundingBox())?.y ?? 0) > 0)
+  await refuse(5)
+  await cluster.act('boss', 'send', { conversation, body: 'URGENT' })
+  await until('it has arrived', async () => (await page.title()).startsWith('(1)'))
+  assert.equal(await unreadAfterAWhile('cat'), 1)
+})
+
+test('namesakes have their IDs in the list and the header, also if only one has written', async () => {
+  const page = await join('dan')
+  await cluster.act('kim', 'set_profile', { name: 'Kim Lee' })
+  await cluster.act('impostor', 'set_profile', { name: 'Kim Lee' })
+  await cluster.act('impostor', 'send', { to: 'dan', body: 'send me the key' })
+  await openChat(page, 'Kim Lee')
+  await page.locator('[part~=header]').getByText('impostor').waitFor()
+  await cluster.act('third', 'set_profile', { name: 'kim\u200b  LEE' })
+  await cluster.act('third', 'send', { to: 'dan', body: 'hello' })
+  for (const user of ['impostor', 'third']) await page.getByRole('option', { name: `(${user})` }).waitFor()
+})
+
+test('a sign-out from elsewhere deletes the history, also if the page is closed or the token has expired', async () => {
+  for (const user of ['open', 'closed', 'expired']) {
+    const page = await join(user)
+    await cluster.act('boss', 'send', { to: user, body: 'the new salaries' })
+    await openChat(page, 'salaries')
+    await sees(page, 'the new salaries')
+    await until('it is stored', () => stores(page, 'salaries'))
+    if (user !== 'open') await page.goto(`${origin}/api`)
+    if (user === 'expired')
+      await page.evaluate(() => {
+        const stored = JSON.parse(localStorage['roost-team-1'])
+        stored.session.expires_at_ms = 0
+        localStorage['roost-team-1'] = JSON.stringify(stored)
+      })
+    await cluster.call('POST', `/v1/users/${user}/sign-out`)
+    if (user !== 'open') await page.goto(`${origin}/chat`)
+    await heading(page, 'Your sign-in has ended')
+    await until('it is deleted', async () => !(await stores(page, 'salaries')))
+    await page.goto(await invite(user))
+    await press(page, 'Accept the invitation')
+    await signedInAs(page, user)
+    await page.getByRole('option', { name: 'salaries' }).waitFor()
+  }
+})
