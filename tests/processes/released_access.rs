@@ -15,7 +15,8 @@ use crate::released_features::{now_ms, read_json};
 /// A recorded token with its issue time and issuers, but with this cluster's key and a later expiry.
 fn renewed(cluster: &Cluster, token: &Value) -> String {
     let payload = token.as_str().unwrap().split('.').nth(1).unwrap();
-    let mut claims: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(payload).unwrap()).unwrap();
+    let mut claims: Value =
+        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(payload).unwrap()).unwrap();
     claims["exp"] = json!(now_ms() / 1_000 + 600);
     let header = jsonwebtoken::decode_header(cluster.token(&["anybody"])).unwrap();
     let key = EncodingKey::from_ed_pem(&fs::read(cluster.keys().join("token.key")).unwrap());

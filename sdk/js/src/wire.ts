@@ -29,7 +29,7 @@ export interface components {
             thumbnail?: boolean;
         };
         /**
-         * With `strict`, a blocked user also sees neither the blocker's typing nor read marks, and causes the blocker no notification in groups. The default is `basic`.
+         * Only `strict` is in effect. A request with `basic` was written for 0.1.5, whose defaults count as not chosen.
          * @enum {string}
          */
         BlockPolicy: "basic" | "strict";
@@ -152,7 +152,7 @@ export interface components {
             tail: number;
             /** The newest sequence that the user has read. */
             read: number;
-            /** How many visible messages after `read` are not silent. */
+            /** How many visible messages after `read` are neither silent nor the user's own. */
             unread: number;
             /** The newest message that is still shown. */
             last: components["schemas"]["Message"] | null;
@@ -188,6 +188,8 @@ export interface components {
             cleared_to?: number;
             /** How long it keeps its messages; forever by default. */
             retention?: components["schemas"]["Retention"];
+            /** The lifetime of messages from now on, in milliseconds: a user's shorter retention in a direct conversation. */
+            new_ttl_ms?: number;
             /**
              * Present, and true, if notifications are off except for messages that mention the user.
              * @default false
@@ -278,7 +280,7 @@ export interface components {
             applied: number;
         };
         /**
-         * `senders` (the default): every sender who is neither muted nor blocked. `writers`: only those who may also send there.
+         * Only `writers` is in effect. A request with `senders` was written for 0.1.5, whose defaults count as not chosen.
          * @enum {string}
          */
         EditPolicy: "senders" | "writers";
@@ -573,7 +575,7 @@ export interface components {
             /** In a message that streams again: its `edited_at_ms`, which is the `at_ms` of the edit that restarted it. */
             edited_at_ms?: number;
         };
-        /** What users may do. By default only `directory` restricts them, and backends never are. */
+        /** What users may do. Backends are never restricted. */
         Policies: {
             /**
              * With whom a user may begin a direct conversation.
@@ -591,8 +593,8 @@ export interface components {
              */
             add?: components["schemas"]["PolicyScope"];
             /**
-             * Whose presence a user sees.
-             * @default anyone
+             * Whose presence a user sees. For `shared`, the other must have begun or joined the conversation, written in it, or been added by a backend.
+             * @default shared
              */
             presence?: components["schemas"]["PolicyScope"];
             /**
@@ -602,27 +604,27 @@ export interface components {
             profiles?: "anyone" | "back_end";
             /**
              * A user's writes per minute, at each node; a sixth of them may come at once. Read marks have a separate, larger allowance. `null` for no limit.
-             * @default null
+             * @default 600
              */
             user_rate?: number | null;
             /**
              * Like `user_rate`, but per connection.
-             * @default null
+             * @default 600
              */
             connection_rate?: number | null;
             /**
-             * Who may edit their own messages.
-             * @default senders
+             * Always `writers`: only those who may send in a conversation edit their messages there.
+             * @default writers
              */
             edits?: components["schemas"]["EditPolicy"];
             /**
-             * What blocking a user prevents.
-             * @default basic
+             * Always `strict`: a blocked user sees neither the blocker's typing nor read marks, and causes it no notification.
+             * @default strict
              */
             blocks?: components["schemas"]["BlockPolicy"];
             /**
              * Whether several users may have the same push token.
-             * @default shared
+             * @default exclusive
              */
             push_tokens?: components["schemas"]["PushTokenPolicy"];
             /**
@@ -647,17 +649,17 @@ export interface components {
             recipients?: components["schemas"]["RecipientPolicy"];
             /**
              * A user's requests of every kind per minute, at each node, counting one more for each 16 KiB. Beyond it, connections are slowed down, and new connections and HTTP requests are refused.
-             * @default null
+             * @default 6000
              */
             user_request_rate?: number | null;
             /**
              * A user's requests per minute that begin, continue or cancel an upload, at each node.
-             * @default null
+             * @default 600
              */
             user_upload_rate?: number | null;
             /**
-             * The bytes that a user's writes may store per day, at each node, including the references in members' queues.
-             * @default null
+             * The bytes that a user's writes may store per day, at each node, including the references in members' queues. Unless it is raised above its default, at most a tenth of the disk.
+             * @default 67108864
              */
             user_bytes_per_day?: number | null;
             /**
@@ -667,22 +669,22 @@ export interface components {
             user_file_bytes_per_day?: number | null;
             /**
              * The groups, channels and direct conversations that a user may begin per day, at each node.
-             * @default null
+             * @default 200
              */
             user_conversations_per_day?: number | null;
             /**
              * The others whom a user may bring into conversations per day, at each node.
-             * @default null
+             * @default 2000
              */
             user_recipients_per_day?: number | null;
             /**
              * The contact requests that a user may send per day, at each node.
-             * @default null
+             * @default 100
              */
             user_contact_requests_per_day?: number | null;
             /**
              * The devices that a user may register per day, at each node.
-             * @default null
+             * @default 200
              */
             user_devices_per_day?: number | null;
             /**
@@ -692,7 +694,7 @@ export interface components {
             directory?: components["schemas"]["DirectoryPolicy"];
         };
         /**
-         * `anyone` is the default; `shared` is those who are in a conversation with the user, and contacts; `back_end` is nobody.
+         * `shared` is those who are in a conversation with the user, and contacts; `back_end` is nobody.
          * @enum {string}
          */
         PolicyScope: "anyone" | "shared" | "contacts" | "back_end";
@@ -743,7 +745,7 @@ export interface components {
             service?: string;
         };
         /**
-         * With `exclusive`, a push token belongs to the user who registered it last. The default is `shared`.
+         * With `exclusive`, the default, a push token belongs to the user who registered it last.
          * @enum {string}
          */
         PushTokenPolicy: "shared" | "exclusive";
@@ -939,9 +941,9 @@ export interface components {
         Terms: {
             /** Who writes: by default admins in a channel, and elsewhere members. */
             write?: components["schemas"]["Who"];
-            /** Who adds members; the default is as for `write`. */
+            /** Who adds members: by default admins in a channel, and elsewhere members. */
             add?: components["schemas"]["Who"];
-            /** Who changes its name, picture and data; the default is as for `write`. */
+            /** Who changes its name, picture and data: by default admins in a channel, and elsewhere members. */
             change?: components["schemas"]["Who"];
             /** Who leaves; members by default. */
             leave?: components["schemas"]["Who"];
@@ -976,7 +978,7 @@ export interface components {
         };
         /** The user's total unread count. */
         UnreadCount: {
-            /** Messages, in all conversations together. */
+            /** Messages, in all conversations that are not hidden. One that is marked as unread counts as at least 1. */
             unread: number;
             /** The log index that the node had applied. */
             applied: number;

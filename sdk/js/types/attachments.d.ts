@@ -47,6 +47,7 @@ export declare function rowWithFileRefs(row: import('./types.js').Conversation):
     marked_unread?: boolean;
     cleared_to?: number;
     retention?: import("./wire.js").components["schemas"]["Retention"];
+    new_ttl_ms?: number;
     active_at_ms?: number;
     stale_at_ms?: number;
     delivered_to?: number;

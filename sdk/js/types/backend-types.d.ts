@@ -93,7 +93,7 @@ export type MessageOptions = {
      */
     thread?: number;
     /**
-     * with `thread`: earlier messages stay unread for the sender; true by default
+     * has no effect in an upgraded cluster, where a send always leaves earlier messages unread
      */
     keep_unread?: boolean;
     mentions?: string[];
@@ -257,7 +257,7 @@ export type FileUrl = {
  * @property {number} [ttl_ms]
  * @property {number} [reply_to] the `seq` of the message that it quotes
  * @property {number} [thread] the `seq` of the first message of its thread
- * @property {boolean} [keep_unread] with `thread`: earlier messages stay unread for the sender; true by default
+ * @property {boolean} [keep_unread] has no effect in an upgraded cluster, where a send always leaves earlier messages unread
  * @property {string[]} [mentions]
  * @property {Data} [data]
  * @property {import('./types.js').FileRef[]} [files] the sender's uploads, or files of messages that the sender sees

@@ -171,7 +171,7 @@ export declare class Backend {
         notify?: boolean;
     }): Promise<Sent>;
     /**
-     * Streams a user's message, as the client's `stream` does. Repeating it with the same `client_id` completes an
+     * Streams a user's message, as the client's `stream` does, wherever `send` works. Repeating it with the same `client_id` completes an
      * interrupted message, and leaves a complete one as it is.
      * @param {import('./stream.js').Pieces} pieces @param {import('./backend-types.js').StreamOptions} options
      * @returns {Promise<Message>}
@@ -246,7 +246,7 @@ export declare class Backend {
     /**
      * Performs an operation of the client protocol for a user: `act('ann', 'set_profile', { name: 'Ann' })`.
      * @param {string} user @param {string} operation @param {Record<string, unknown>} [fields]
-     * @param {{ as_backend?: boolean }} [options] `as_backend` gives a write the backend's permissions
+     * @param {{ as_backend?: boolean }} [options] `as_backend` gives it the backend's permissions
      * @returns {Promise<any>} the operation's `ok`
      */
     act(user: string, operation: string, fields?: Record<string, unknown>, { as_backend }?: {

@@ -13,3 +13,5 @@ export declare class Effort {
     get isSpent(): boolean;
     renew(): void;
 }
+/** The longest wait between two attempts at a limit, since a backend may raise it. */
+export declare const LONGEST_WAIT = 60000;

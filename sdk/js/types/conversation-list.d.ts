@@ -24,8 +24,8 @@ export declare class ConversationList {
     window(label: string, length: number): ListWindow;
     /** @param {ListWindow} window */
     release(window: ListWindow): void;
-    /** Hidden conversations count too, as on the server. @param {string} label */
-    total(label: string): Live<number>;
+    /** @param {string} key a `badgeKey` */
+    total(key: string): Live<number>;
     /** @param {ListWindow} window */
     fill(window: ListWindow): void;
     /** @param {string[]} [ids] the rows that may look different, besides those with waiting writes; all by default */

@@ -8,6 +8,8 @@ export declare class Edits {
     constructor(device: import('./device.js').Device);
     /** @param {Outgoing[]} entries that have changed, in any tab */
     changed(entries: Outgoing[]): void;
+    /** The message as this device shows it, if that still has the caller's version. @param {import('./roost.js').Place & Pick<Message, 'version'>} given */
+    seen({ conversation, seq, version }: import('./roost.js').Place & Pick<Message, 'version'>): Promise<import("./types.js").Message | undefined>;
     /**
      * @param {import('./roost.js').Place & Partial<Message>} seen what the caller passed: a whole message, a `version`, or neither
      * @returns {Promise<{ version?: number, follows?: string }>}

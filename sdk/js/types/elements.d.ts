@@ -1,5 +1,6 @@
 import { RoostChat } from './elements/chat.js';
 import { RoostConversations } from './elements/conversations.js';
+export { clearCache } from './hand-over.js';
 export { Roost } from './roost.js';
 export { RoostChat, RoostConversations };
 export type Annotation = import('./elements/chat.js').Annotation;

@@ -8,7 +8,7 @@ export declare class RoostError extends Error {
     /** Whether the same request may succeed later. */
     retry: boolean;
     retry_after_ms: number;
-    /** The policy whose limit was reached, such as `user_bytes_per_day`. */
+    /** The limit that was reached: a policy such as `user_bytes_per_day`, or the conversation's `slow_ms`. */
     limit: string | undefined;
     /**
      * @param {string} code

@@ -13,6 +13,8 @@ export declare const rank: (row: Conversation) => number;
 export declare const keptTo: (row: Conversation) => number;
 /** Whether a message counts while it is unread. @param {Message} message @param {string} user */
 export declare const counts: ({ sender, silent, system, notify }: Message, user: string) => boolean;
+/** What a conversation adds to a badge. One that was marked as unread counts at least one. @param {Conversation | undefined} row */
+export declare const unreadOf: (row: Conversation | undefined) => number;
 /** Notes when unread messages expire. @param {Conversation} row @param {{ expires_at_ms?: number }[]} messages @param {number} [now] */
 export declare function addEnds(row: Conversation, messages: {
     expires_at_ms?: number;

@@ -78,7 +78,6 @@ export declare class KeyValueStore implements Store {
         files?: import("./types.js").Attachment[];
         error?: string;
         error_message?: string;
-        retry_after_ms?: number;
         limited?: {
             limit: string;
             until_ms: number;

@@ -67,8 +67,8 @@ export declare function useOptionalRoost(): Roost | undefined;
 export declare function useStatus(): import('./types.js').Status;
 /** The user's conversations, by latest activity. @param {Filter} [filter] @returns {Conversation[]} */
 export declare function useConversations(filter?: Filter): Conversation[];
-/** How many messages the user has not read. @param {Filter} [filter] @returns {number} */
-export declare function useUnread(filter?: Filter): number;
+/** How many messages the user has not read. @param {import('./roost.js').BadgeFilter} [filter] @returns {number} */
+export declare function useUnread(filter?: import('./roost.js').BadgeFilter): number;
 /**
  * The user's conversations, with whether an empty list is still loading or has failed.
  * @param {Filter} [filter] @returns {{ conversations: Conversation[], loading: boolean, error: Failure }}

@@ -38,6 +38,9 @@ export type WriteOptions = {
 export type Filter = {
     label?: string | undefined;
 };
+export type BadgeFilter = Filter & {
+    muted?: boolean | undefined;
+};
 export type NewConversation = {
     kind?: 'group' | 'channel';
     name?: string;
@@ -180,8 +183,7 @@ export declare class Roost {
     /**
      * Sends a message into a `conversation`, or `to` a user. It is in `history` at once, and goes out
      * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
-     * `thread` is the `seq` of the message in whose thread it is a reply. Earlier messages then stay unread, unless
-     * `keep_unread` is false.
+     * `thread` is the `seq` of the message in whose thread it is a reply. Earlier messages stay unread: call `read`.
      * `files` are local ones, which the outbox copies and uploads; uploaded ones; or those of other messages, to forward.
      * @param {Target & NewMessage} message
      * @param {WriteOptions} [options]
@@ -297,7 +299,7 @@ export declare class Roost {
     search(text: string, { conversation, sender, from_ms, to_ms, after, limit }?: import('./search.js').SearchOptions): Promise<import('./search.js').SearchPage>;
     /**
      * Gives a message another `body`, other `data` as a whole, or both. In `{ ...message, body }` and
-     * `{ ...message, data }`, only the field that was replaced changes. If the message has changed since `version`,
+     * `{ ...message, data }`, only the field that was replaced changes. If that field has changed since `version`,
      * by default the one that this device has, it fails with `already_exists`, and stays in `outbox` for `overwrite`.
      * @param {Place & Pick<Message, 'body' | 'data' | 'version'>} message
      */
@@ -412,10 +414,13 @@ export declare class Roost {
      */
     /** @param {Filter & { length?: number }} [filter] */
     list(filter?: Filter): Live<Conversation[]>;
-    /** How many messages the user has not read, live. @param {Filter} [filter] @returns {Live<number>} */
-    badge({ label }?: Filter): Live<number>;
-    /** Asks a node how many messages the user has not read. @param {Filter} [filter] @returns {Promise<number>} */
-    unread({ label }?: Filter): Promise<number>;
+    /**
+     * How many messages the list shows as unread, live. A conversation that is marked as unread counts at least one.
+     * @param {BadgeFilter} [filter] @returns {Live<number>}
+     */
+    badge({ label, muted }?: BadgeFilter): Live<number>;
+    /** Asks a node for the value of `badge`. @param {BadgeFilter} [filter] @returns {Promise<number>} */
+    unread({ label, muted }?: BadgeFilter): Promise<number>;
     /**
      * Pins a conversation, hides it until the next message, or marks it as unread, on all of the user's devices.
      * `cleared_to` hides the messages up to that `seq` from this user. Omitted fields stay.
@@ -436,7 +441,11 @@ export declare class Roost {
     removeMembers(conversation: string, members: string[]): Promise<void>;
     /** Leaves a group or channel, after the writes that wait for it. @param {string} conversation */
     leave(conversation: string): Promise<void>;
-    /** Changes how long a conversation keeps its messages, those that are there too. @param {string} conversation @param {Retention} retention */
+    /**
+     * Changes how long a conversation keeps its messages, also the stored ones. In a direct conversation, a shorter time
+     * covers only later messages, and shows as `new_ttl_ms`.
+     * @param {string} conversation @param {Retention} retention
+     */
     setRetention(conversation: string, retention: Retention): Promise<void>;
     /** Gives a member other rights; a new owner takes the place of the old one. @param {string} conversation @param {string} user @param {Member['role']} role */
     setRole(conversation: string, user: string, role: Member['role']): Promise<void>;

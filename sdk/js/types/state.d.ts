@@ -13,6 +13,8 @@ export type Target = {
  * @typedef {import('./types.js').Outgoing} Outgoing
  * @typedef {{ conversation?: string, to?: string }} Target
  */
+/** The key of a badge in `State.unread`. @param {string} label empty for all @param {boolean} withMuted */
+export declare const badgeKey: (label: string, withMuted: boolean) => string;
 export declare class State {
     #private;
     user: string;
@@ -25,7 +27,7 @@ export declare class State {
     outbox: Map<number, Outgoing>;
     /** The stored drafts, by key. @type {Map<string, unknown>} */
     drafts: Map<string, unknown>;
-    /** Unread messages by label; all under the empty one. @type {Map<string, number>} */
+    /** Unread messages of the listed conversations, by `badgeKey`. @type {Map<string, number>} */
     unread: Map<string, number>;
     /** The size of the evictable messages. */
     bytes: number;

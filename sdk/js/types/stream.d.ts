@@ -47,7 +47,7 @@ export declare class Stream {
     /** @param {Channel} channel @param {Pieces} pieces */
     constructor(channel: Channel, pieces: Pieces);
     /**
-     * Makes a message stream again, without its text, status and sources.
+     * Makes a message stream again, without its text, status and sources. The cluster restores them if no text follows.
      * @param {Message | undefined} message as it is now @param {string} [client_id] @returns {Promise<Message>}
      */
     restart(message: Message | undefined, client_id?: string): Promise<Message>;

@@ -14,6 +14,8 @@ export declare class Tokens {
     #private;
     source: string | (() => string | Promise<string>);
     platform: import("./platform.js").Platform;
+    /** Whether the token that was dropped last had not yet expired, so that the user's access has ended. */
+    wasWithdrawn: boolean;
     /** Whose tokens they are: another's would mix two users' messages. */
     user: string;
     /** How far the nodes' clock is ahead of this machine's. */

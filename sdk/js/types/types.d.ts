@@ -34,12 +34,8 @@ export type LocalMessageFields = {
      */
     error_message?: string;
     /**
-     * after a refusal by slow mode: how long the user had left to wait
-     */
-    retry_after_ms?: number;
-    /**
-     * while it waits for one of its user's limits: the policy's
-     * name, and when it will be sent
+     * while it waits for one of its user's limits or for slow mode:
+     * the policy's name or `slow_ms`, and when it will be sent
      */
     limited?: {
         limit: string;
@@ -502,9 +498,8 @@ export type Folder = {
  * @property {Attachment[]} [files]
  * @property {string} [error] the code of why the cluster refused it for good
  * @property {string} [error_message] the reason in words, such as a filter's
- * @property {number} [retry_after_ms] after a refusal by slow mode: how long the user had left to wait
- * @property {{ limit: string, until_ms: number }} [limited] while it waits for one of its user's limits: the policy's
- *   name, and when it will be sent
+ * @property {{ limit: string, until_ms: number }} [limited] while it waits for one of its user's limits or for slow mode:
+ *   the policy's name or `slow_ms`, and when it will be sent
  * @property {number} [place] its turn in the outbox, while it is there
  * @property {false} [durable] there, and false, while a pending message is only in memory
  */

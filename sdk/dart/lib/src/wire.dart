@@ -30,6 +30,7 @@ final class Conversation {
     markedUnread = json['marked_unread'] == null ? false : json['marked_unread'] as bool,
     clearedTo = json['cleared_to'] == null ? 0 : json['cleared_to'] as int,
     retention = json['retention'] == null ? Retention.forever : Retention.fromJson(json['retention']),
+    newTtlMs = json['new_ttl_ms'] == null ? null : json['new_ttl_ms'] as int,
     mentionsOnly = json['mentions_only'] == null ? false : json['mentions_only'] as bool,
     activeAtMs = json['active_at_ms'] == null ? null : json['active_at_ms'] as int,
     staleAtMs = json['stale_at_ms'] == null ? null : json['stale_at_ms'] as int,
@@ -53,7 +54,7 @@ final class Conversation {
   /// The newest sequence that the user has read.
   final int read;
 
-  /// How many visible messages after `read` are not silent.
+  /// How many visible messages after `read` are neither silent nor the user's own.
   final int unread;
 
   /// The newest message that is still shown.
@@ -105,6 +106,10 @@ final class Conversation {
 
   /// How long it keeps its messages; forever by default.
   final Retention retention;
+
+  /// The lifetime of messages from now on, in milliseconds: a user's shorter retention in a direct
+  /// conversation.
+  final int? newTtlMs;
 
   /// Present, and true, if notifications are off except for messages that mention the user.
   final bool mentionsOnly;
@@ -635,10 +640,10 @@ final class Terms {
   /// Who writes: by default admins in a channel, and elsewhere members.
   final Who? write;
 
-  /// Who adds members; the default is as for `write`.
+  /// Who adds members: by default admins in a channel, and elsewhere members.
   final Who? add;
 
-  /// Who changes its name, picture and data; the default is as for `write`.
+  /// Who changes its name, picture and data: by default admins in a channel, and elsewhere members.
   final Who? change;
 
   /// What new members see: all messages, or those sent after they joined.

@@ -38,6 +38,8 @@ export declare class Context {
     onClose(...stops: (() => void)[]): void;
     /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
     nameOf: (user: string) => string;
+    /** A user's ID if another known user has a name that looks the same, and otherwise nothing. @param {string | undefined} user */
+    namesakeId(user: string | undefined): string;
     /** The URL of a user's picture; empty for none. @param {string} user */
     pictureOf(user: string): string;
     /** @param {string} id @returns {import('./extensions.js').AvatarSubject} */

@@ -8,7 +8,7 @@ export type ChatCallbacks = {
     /**
      * the conversation has left the list
      */
-    hidden: (conversation: string) => void;
+    hidden: () => void;
     search: () => void;
     /**
      * shows a message in the conversation's pane

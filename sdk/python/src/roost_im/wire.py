@@ -244,9 +244,11 @@ class Terms:
     write: Who | None = None
     """Who writes: by default admins in a channel, and elsewhere members."""
     add: Who | None = None
-    """Who adds members; the default is as for `write`."""
+    """Who adds members: by default admins in a channel, and elsewhere members."""
     change: Who | None = None
-    """Who changes its name, picture and data; the default is as for `write`."""
+    """Who changes its name, picture and data: by default admins in a channel, and elsewhere
+    members.
+    """
     history: Literal["all", "joined"] | None = None
     """What new members see: all messages, or those sent after they joined."""
     join: Literal["added", "anyone"] | None = None
@@ -328,7 +330,7 @@ class Conversation:
     read: int
     """The newest sequence that the user has read."""
     unread: int
-    """How many visible messages after `read` are not silent."""
+    """How many visible messages after `read` are neither silent nor the user's own."""
     last: Message | None
     """The newest message that is still shown."""
     other: str | None = None
@@ -369,6 +371,10 @@ class Conversation:
     """As `set_retention` takes it."""
     mentions_only: bool = False
     """Present, and true, if notifications are off except for messages that mention the user."""
+    new_ttl_ms: int | None = field(default=None, kw_only=True)
+    """The lifetime of messages from now on, in milliseconds: a user's shorter retention in a
+    direct conversation.
+    """
     active_at_ms: int | None = field(default=None, kw_only=True)
     """With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch."""
     stale_at_ms: int | None = field(default=None, kw_only=True)
@@ -421,6 +427,7 @@ class Conversation:
             tuple(banned),
             as_read(found.get("retention", "forever")),
             found.get("mentions_only", False),
+            new_ttl_ms=found.get("new_ttl_ms"),
             active_at_ms=found.get("active_at_ms"),
             stale_at_ms=found.get("stale_at_ms"),
             delivered_to=found.get("delivered_to"),
@@ -888,7 +895,7 @@ class Follower:
 
 @dataclass(frozen=True, slots=True)
 class Policies:
-    """What users may do. By default only `directory` restricts them, and backends never are."""
+    """What users may do. Backends are never restricted."""
 
     direct: Whom = "anyone"
     """With whom a user may begin a direct conversation."""
@@ -896,21 +903,25 @@ class Policies:
     """Who may create groups and channels."""
     add: Whom = "anyone"
     """Whom a user may add to groups and channels."""
-    presence: Whom = "anyone"
-    """Whose presence a user sees."""
-    user_rate: int | None = None
+    presence: Whom = "shared"
+    """Whose presence a user sees. For `shared`, the other must have begun or joined the
+    conversation, written in it, or been added by a backend.
+    """
+    user_rate: int | None = 600
     """A user's writes per minute, at each node; a sixth of them may come at once. Read marks
     have a separate, larger allowance. `null` for no limit.
     """
-    connection_rate: int | None = None
+    connection_rate: int | None = 600
     """Like `user_rate`, but per connection."""
     profiles: Literal["anyone", "back_end"] = "anyone"
     """Who sets a user's profile: the user as well, or the backend alone."""
-    edits: Literal["senders", "writers"] = "senders"
-    """Who may edit their own messages."""
-    blocks: Literal["basic", "strict"] = "basic"
-    """What blocking a user prevents."""
-    push_tokens: Literal["shared", "exclusive"] = "shared"
+    edits: Literal["senders", "writers"] = "writers"
+    """Always `writers`: only those who may send in a conversation edit their messages there."""
+    blocks: Literal["basic", "strict"] = "strict"
+    """Always `strict`: a blocked user sees neither the blocker's typing nor read marks, and
+    causes it no notification.
+    """
+    push_tokens: Literal["shared", "exclusive"] = "exclusive"
     """Whether several users may have the same push token."""
     profile_readers: Whom = "anyone"
     """Whose profile a user reads. Unless it is `anyone`, a block also hides the blocker's."""
@@ -922,26 +933,26 @@ class Policies:
     """Whom a user may send a contact request. Anybody may accept one."""
     recipients: Literal["anyone", "known"] = field(default="anyone", kw_only=True)
     """Whether a user may name somebody who does not exist yet, which creates that user."""
-    user_request_rate: int | None = field(default=None, kw_only=True)
+    user_request_rate: int | None = field(default=6000, kw_only=True)
     """A user's requests of every kind per minute, at each node, counting one more for each 16
     KiB. Beyond it, connections are slowed down, and new connections and HTTP requests are
     refused.
     """
-    user_upload_rate: int | None = field(default=None, kw_only=True)
+    user_upload_rate: int | None = field(default=600, kw_only=True)
     """A user's requests per minute that begin, continue or cancel an upload, at each node."""
-    user_bytes_per_day: int | None = field(default=None, kw_only=True)
+    user_bytes_per_day: int | None = field(default=67108864, kw_only=True)
     """The bytes that a user's writes may store per day, at each node, including the references
-    in members' queues.
+    in members' queues. Unless it is raised above its default, at most a tenth of the disk.
     """
     user_file_bytes_per_day: int | None = field(default=None, kw_only=True)
     """The bytes of files that a user may upload per day, at each node."""
-    user_conversations_per_day: int | None = field(default=None, kw_only=True)
+    user_conversations_per_day: int | None = field(default=200, kw_only=True)
     """The groups, channels and direct conversations that a user may begin per day, at each node."""
-    user_recipients_per_day: int | None = field(default=None, kw_only=True)
+    user_recipients_per_day: int | None = field(default=2000, kw_only=True)
     """The others whom a user may bring into conversations per day, at each node."""
-    user_contact_requests_per_day: int | None = field(default=None, kw_only=True)
+    user_contact_requests_per_day: int | None = field(default=100, kw_only=True)
     """The contact requests that a user may send per day, at each node."""
-    user_devices_per_day: int | None = field(default=None, kw_only=True)
+    user_devices_per_day: int | None = field(default=200, kw_only=True)
     """The devices that a user may register per day, at each node."""
     directory: Literal["back_end", "anyone"] = field(default="back_end", kw_only=True)
     """Who may find users by name."""
@@ -953,25 +964,25 @@ class Policies:
             found.get("direct", "anyone"),
             found.get("groups", "anyone"),
             found.get("add", "anyone"),
-            found.get("presence", "anyone"),
-            found.get("user_rate"),
-            found.get("connection_rate"),
+            found.get("presence", "shared"),
+            found.get("user_rate", 600),
+            found.get("connection_rate", 600),
             found.get("profiles", "anyone"),
-            found.get("edits", "senders"),
-            found.get("blocks", "basic"),
-            found.get("push_tokens", "shared"),
+            found.get("edits", "writers"),
+            found.get("blocks", "strict"),
+            found.get("push_tokens", "exclusive"),
             found.get("profile_readers", "anyone"),
             found.get("group_visibility", "anyone"),
             contact_requests=found.get("contact_requests", "anyone"),
             recipients=found.get("recipients", "anyone"),
-            user_request_rate=found.get("user_request_rate"),
-            user_upload_rate=found.get("user_upload_rate"),
-            user_bytes_per_day=found.get("user_bytes_per_day"),
+            user_request_rate=found.get("user_request_rate", 6000),
+            user_upload_rate=found.get("user_upload_rate", 600),
+            user_bytes_per_day=found.get("user_bytes_per_day", 67108864),
             user_file_bytes_per_day=found.get("user_file_bytes_per_day"),
-            user_conversations_per_day=found.get("user_conversations_per_day"),
-            user_recipients_per_day=found.get("user_recipients_per_day"),
-            user_contact_requests_per_day=found.get("user_contact_requests_per_day"),
-            user_devices_per_day=found.get("user_devices_per_day"),
+            user_conversations_per_day=found.get("user_conversations_per_day", 200),
+            user_recipients_per_day=found.get("user_recipients_per_day", 2000),
+            user_contact_requests_per_day=found.get("user_contact_requests_per_day", 100),
+            user_devices_per_day=found.get("user_devices_per_day", 200),
             directory=found.get("directory", "back_end"),
         )
 

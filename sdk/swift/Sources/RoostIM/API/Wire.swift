@@ -15,7 +15,7 @@ public struct Conversation: JSONConvertible, Hashable {
     public var tail: Int { json.get("tail") ?? 0 }
     /// The newest sequence that the user has read.
     public var read: Int { json.get("read") ?? 0 }
-    /// How many visible messages after `read` are not silent.
+    /// How many visible messages after `read` are neither silent nor the user's own.
     public var unread: Int { json.get("unread") ?? 0 }
     /// The newest message that is still shown.
     public var last: Message? { json.get("last") }
@@ -49,6 +49,8 @@ public struct Conversation: JSONConvertible, Hashable {
     public var clearedTo: Int { json.get("cleared_to") ?? 0 }
     /// How long it keeps its messages; forever by default.
     public var retention: Retention { json.get("retention") ?? .forever }
+    /// The lifetime of messages from now on, in milliseconds: a user's shorter retention in a direct conversation.
+    public var newTtlMs: Int? { json.get("new_ttl_ms") }
     /// Present, and true, if notifications are off except for messages that mention the user.
     public var mentionsOnly: Bool { json.get("mentions_only") ?? false }
     /// With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch.
@@ -485,9 +487,9 @@ public struct Terms: JSONConvertible, Hashable {
     public internal(set) var json: JSON
     /// Who writes: by default admins in a channel, and elsewhere members.
     public var write: Who? { json.get("write") }
-    /// Who adds members; the default is as for `write`.
+    /// Who adds members: by default admins in a channel, and elsewhere members.
     public var add: Who? { json.get("add") }
-    /// Who changes its name, picture and data; the default is as for `write`.
+    /// Who changes its name, picture and data: by default admins in a channel, and elsewhere members.
     public var change: Who? { json.get("change") }
     /// What new members see: all messages, or those sent after they joined.
     public var history: Past? { json.get("history") }

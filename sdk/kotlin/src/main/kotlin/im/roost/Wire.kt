@@ -17,7 +17,7 @@ public data class Conversation internal constructor(
     val tail: Long,
     /** The newest sequence that the user has read. */
     val read: Long,
-    /** How many visible messages after `read` are not silent. */
+    /** How many visible messages after `read` are neither silent nor the user's own. */
     val unread: Long,
     /** The newest message that is still shown. */
     val last: Message?,
@@ -51,6 +51,8 @@ public data class Conversation internal constructor(
     val clearedTo: Long,
     /** How long it keeps its messages; forever by default. */
     val retention: Retention,
+    /** The lifetime of messages from now on, in milliseconds: a user's shorter retention in a direct conversation. */
+    val newTtlMs: Long?,
     /** Present, and true, if notifications are off except for messages that mention the user. */
     val mentionsOnly: Boolean,
     /** With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch. */
@@ -91,6 +93,7 @@ public data class Conversation internal constructor(
             json.value("marked_unread")?.let { it as Boolean } ?: false,
             json.value("cleared_to")?.let { (it as Number).toLong() } ?: 0,
             json.value("retention")?.let { Retention.fromJson(it) } ?: Retention.Forever,
+            json.value("new_ttl_ms")?.let { (it as Number).toLong() },
             json.value("mentions_only")?.let { it as Boolean } ?: false,
             json.value("active_at_ms")?.let { (it as Number).toLong() },
             json.value("stale_at_ms")?.let { (it as Number).toLong() },
@@ -669,9 +672,9 @@ public data class Message internal constructor(
 public data class Terms internal constructor(
     /** Who writes: by default admins in a channel, and elsewhere members. */
     val write: Who?,
-    /** Who adds members; the default is as for `write`. */
+    /** Who adds members: by default admins in a channel, and elsewhere members. */
     val add: Who?,
-    /** Who changes its name, picture and data; the default is as for `write`. */
+    /** Who changes its name, picture and data: by default admins in a channel, and elsewhere members. */
     val change: Who?,
     /** What new members see: all messages, or those sent after they joined. */
     val history: Past?,
