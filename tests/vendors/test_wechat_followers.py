@@ -80,18 +80,21 @@ def test_a_follower_is_bound_before_it_writes_and_bound_again(
 
 
 @pytest.mark.nightly
-def test_removing_the_device_ends_a_binding_and_a_sign_out_does_not(
-    cluster: Cluster, bridge: Bridge, follower: Follower
+@pytest.mark.parametrize("signs_out", [False, True])
+def test_removing_the_device_or_a_sign_out_ends_a_binding(
+    cluster: Cluster, bridge: Bridge, follower: Follower, *, signs_out: bool
 ) -> None:
     follower.event("subscribe")
     follower.reply("欢迎")
     follower.expect_replies("欢迎")
     alice = bind(follower)
-    cluster.backend.sign_out(alice)
     follower.send_text("一")
     cluster.backend.send("still here", sender=bridge.shop, to=alice)
     follower.expect_replies("still here")
-    cluster.backend.remove_device(alice, follower.user)
+    if signs_out:
+        cluster.backend.sign_out(alice)
+    else:
+        cluster.backend.remove_device(alice, follower.user)
     cluster.backend.send("not for WeChat", sender=bridge.shop, to=alice)
     follower.send_text("二", 1)
     follower.reply("for the follower")

@@ -15,7 +15,7 @@ use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, View, garbage, metadata};
-use crate::{Fault, codec, devices, version};
+use crate::{Fault, codec, devices, version, wechat};
 
 /// A user's suspension and sign-outs, since version 7. It outlasts the user's deletion. Times are in
 /// milliseconds since the Unix epoch.
@@ -91,7 +91,14 @@ pub(crate) fn sign_out(
         None => {
             revoke_everywhere(tx, user, Some(at_ms))?;
             for (device, _) in tx.devices(user)? {
-                metadata::forget(tx, &MetadataKey::Device(user.clone(), device))?;
+                // A linked device has no token that could end.
+                if tx.ledger.state.since(version::SAFE_DEFAULTS)
+                    && wechat::is_linked(tx, user, &device)?
+                {
+                    devices::remove(tx, user, &device)?;
+                } else {
+                    metadata::forget(tx, &MetadataKey::Device(user.clone(), device))?;
+                }
             }
             tx.write(|to| to.emit(Effect::SignedOut { user: user.clone() }));
         }

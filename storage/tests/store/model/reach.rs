@@ -153,6 +153,11 @@ impl Model {
             let tokens: Vec<_> =
                 devices.map(|(id, ..)| MetadataKey::Device(user.clone(), id)).collect();
             self.remove_metadata(&tokens);
+            for (device, link) in self.links().clone() {
+                if self.sign_ins.has_push_access && link.user.as_ref() == Some(user) {
+                    drop(self.remove_device(user, &device));
+                }
+            }
             return Ok(Reply::Done);
         };
         drop(self.remove_device(user, &device));
