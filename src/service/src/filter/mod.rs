@@ -331,6 +331,7 @@ fn parse_verdict(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, 
         true => rewrites_extras(payload, &answer),
         false => CONTENT_FIELDS.iter().any(|field| !answer[field].is_null()),
     };
+    let is_denied = ["ok", "allow", "allowed", "pass"].iter().any(|field| answer[field] == false);
     let failure = answer["error"]
         .as_str()
         .filter(|why| !why.is_empty())
@@ -349,8 +350,8 @@ fn parse_verdict(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, 
         let reason = truncate(&message, MAX_FILTER_REASON_BYTES);
         return Ok(Verdict::Refuse(ErrorBody::new(code, reason)));
     }
-    if wants_change {
-        // This content cannot be rewritten, so a rewrite counts as a rejection.
+    if wants_change || is_denied {
+        // What cannot be rewritten is rejected instead.
         return Ok(Verdict::Refuse(error(ErrorCode::Forbidden, "rejected by the filter")));
     }
     if body.is_none() && body_base64.is_none() {
@@ -404,6 +405,9 @@ mod tests {
                 parse_verdict(answer.as_bytes()),
                 Ok(Verdict::Refuse(error(code, "no links")))
             );
+        }
+        for denied in [r#"{"allow": false}"#, r#"{"ok": false, "error": "spam"}"#] {
+            assert!(matches!(parse_verdict(denied.as_bytes()), Ok(Verdict::Refuse(_))), "{denied}");
         }
         let long = format!(r#"{{"body": "{}"}}"#, "x".repeat(MAX_BODY_BYTES + 1));
         for invalid in [r#"{"body": 7}"#, r#"{"refuse": {"code": "xyz", "message": ""}}"#, &long] {
