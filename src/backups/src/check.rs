@@ -63,7 +63,9 @@ pub fn is_idle_part(file: &Source) -> anyhow::Result<bool> {
     let is_idle_command = |command: &Command| match command.unguarded() {
         Command::Note { about, .. } => own_records.contains(about),
         Command::File(FileCommand::Hold { id, .. }) => *id == LOG_HOLD,
-        other => matches!(other, Command::Clock { .. }),
+        other => {
+            matches!(other, Command::Clock { .. } | Command::Forwarded(_) | Command::Pipelined(_))
+        }
     };
     let mut is_idle = true;
     read_part(file.reader()?, |entry| {

@@ -174,11 +174,12 @@ impl Command {
         Self::If { condition: first, then: Guarded(Box::new(self.only_if(second))) }
     }
 
-    /// Marks a command that a backend issues in a user's name. One that a permission cannot forbid to it is unchanged.
+    /// Marks a command that a backend issues in a user's name. One for which that makes no difference is unchanged.
     #[must_use]
     pub fn by_backend(self) -> Self {
         match self {
             Self::Send { .. }
+            | Self::CreateConversation { .. }
             | Self::Post { .. }
             | Self::PostKeepingUnread { .. }
             | Self::React { .. }
