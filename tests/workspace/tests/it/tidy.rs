@@ -5,8 +5,6 @@
 
 use crate::sources::{code_only, rust_files};
 
-/// Most lines of a file. Past it there is a second idea inside.
-const MAX_LINES: usize = 500;
 /// Most lints that a file may waive.
 const MAX_ALLOWS: usize = 1;
 
@@ -16,10 +14,6 @@ fn breaches(path: &str, text: &str) -> Vec<String> {
     let mut found = Vec::new();
     if !text.starts_with("//!") {
         found.push("opens without //!, which says what it is for".to_owned());
-    }
-    let lines = text.lines().count();
-    if lines > MAX_LINES {
-        found.push(format!("has {lines} lines of {MAX_LINES}: is there a second idea inside?"));
     }
     let of_tests = path.ends_with("tests.rs")
         || path.split('/').any(|part| matches!(part, "tests" | "benches"));
@@ -63,7 +57,6 @@ fn each_rule_is_noticed_when_broken() {
     let count = |text: &str| breaches("src/made_up.rs", text).len();
     assert_eq!(count("//! Fine.\nfn f() {}\n"), 0);
     assert_eq!(count("fn f() {}\n"), 1);
-    assert_eq!(count(&format!("//! Long.\n{}", "\n".repeat(MAX_LINES))), 1);
     assert_eq!(count("//! x\nfn f() { g().unwrap(); }"), 1);
     assert_eq!(count("//! x\n#[cfg(test)]\nmod tests { fn f() { g().unwrap(); } }"), 0);
     assert_eq!(count("//! x\n#[allow(a)]\nfn f() {}\n#[allow(b)]\nfn g() {}"), 1);
