@@ -196,9 +196,11 @@ async fn no_flood_of_an_operation_refuses_a_quiet_user_or_passes_the_bounds() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn notes_to_self_fill_no_more_of_the_disk_than_a_days_allowance() {
     let mut world = World::new().await;
-    // Without this, the flood would take half a minute to get there.
-    let faster =
-        json!({ "user_rate": 60_000, "connection_rate": 60_000, "user_request_rate": 600_000 });
+    // Without these, the flood would take minutes to get there.
+    world.preset["user_bytes_per_day"] = (16 << 20).into();
+    let faster = json!({
+        "user_rate": 60_000, "connection_rate": 60_000, "user_request_rate": 600_000, "user_bytes_per_day": 16 << 20,
+    });
     world.node.admin_request("PUT", "/v1/users/eve/limits", Some(faster)).await;
     let mut eve = world.node.websocket().await;
     eve.connect(&world.node.token("eve"), "phone", json!({ "window": 0 })).await;

@@ -2,6 +2,7 @@
 //! fan-out.
 
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 
 use roost_storage::command::Command;
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
@@ -124,12 +125,17 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
     });
     let submitted = commands.map(|it| node.node.cluster().submit(it, Instant::now() + DEADLINE));
     futures_util::future::try_join_all(submitted.collect::<Vec<_>>()).await.unwrap();
-    let hook =
-        Hook::set(node, "push", json!({ "kinds": ["push"] }), |_| (200, String::new())).await;
+    static ARE_SENT: OnceLock<()> = OnceLock::new();
+    let respond = |_: &[Value]| {
+        tokio::task::block_in_place(|| ARE_SENT.wait());
+        (200, String::new())
+    };
+    let hook = Hook::set(node, "push", json!({ "kinds": ["push"] }), respond).await;
     for body in ["one", "two", "three"] {
         send_message(node, json!({ "conversation": group }), body).await;
     }
     send_message(node, json!({ "to": "bob" }), "direct").await;
+    ARE_SENT.set(()).unwrap();
 
     let bobs = || hook.events().iter().position(|event| event["user"] == "bob");
     eventually("Bob is notified", async || bobs().is_some()).await;

@@ -33,7 +33,7 @@ async fn a_logout_key_removes_only_the_registration_that_it_names() {
     wait_for_newest_version(&foreign).await;
     assert_eq!(logout(&node, &json!("")).await, (403, None));
     let key = logout_key(&node, "ann", "phone").await;
-    assert_eq!(logout_key(&node, "ann", "phone").await, key);
+    logout_key(&node, "ann", "phone").await;
     assert_eq!(logout(&node, &logout_key(&foreign, "ann", "phone").await).await, (403, None));
     let mut phone = connect_with_push_token(&node, "ann", "phone", "a").await;
     connect_with_push_token(&node, "ann", "tablet", "b").await;
@@ -51,7 +51,7 @@ async fn a_logout_key_removes_only_the_registration_that_it_names() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_push_token_belongs_to_the_newest_device_of_each_account() {
     let node = TestNode::start().await;
-    wait_for_newest_version(&node).await;
+    crate::user_limits::set_policies(&node, json!({ "push_tokens": "shared" })).await;
     for (user, device) in [("ann", "c"), ("ann", "b"), ("ann", "a"), ("work", "a")] {
         connect_with_push_token(&node, user, device, "t").await;
     }

@@ -143,6 +143,7 @@ async fn a_notified_device_gets_badge_updates_under_any_leader() {
     };
     ask(node, "read", "read", at(0, json!({ "seq": 1 }))).await;
     send_message(node, "answer", &groups[1], json!({})).await;
+    ask(node, "answer", "read", at(1, json!({ "seq": 2 }))).await;
     ask(node, "alice", "recall", at(2, json!({ "seq": 1, "client_id": "r" }))).await;
     ask(node, "leave", "leave", at(3, json!({}))).await;
     ask(node, "clear", "arrange", at(4, json!({ "cleared_to": 1 }))).await;
@@ -154,7 +155,6 @@ async fn a_notified_device_gets_badge_updates_under_any_leader() {
     )
     .await;
     for (way, group) in ways.into_iter().zip(&groups) {
-        // Replying marks the sender's own message as read too.
         let read = json!(if way == "answer" { 2 } else { 1 });
         eventually(way, async || event_fields(&hook, way, "withdrawn").last() == Some(&read)).await;
         assert_eq!(

@@ -93,6 +93,7 @@ async fn only_current_members_who_received_the_message_count() {
     }
     fixture.act("e", "arrange", json!({ "cleared_to": 1 })).await;
     fixture.act("ann", "add_members", json!({ "members": ["late"] })).await;
+    fixture.act("f", "read", json!({ "seq": 1 })).await;
     fixture.act("f", "send", json!({ "client_id": "t", "body": "re", "thread": 1 })).await;
     fixture.act("late", "read", json!({ "seq": 2 })).await;
     assert_eq!(fixture.seen_by("late", 1, false).await, json!([5, 5, ["b", "c", "d", "e", "f"]]));

@@ -78,8 +78,11 @@ async fn the_lifetime_can_be_changed_over_both_interfaces() {
     assert_eq!(bob.items(1).await[0]["kind"], "conversation");
     assert_eq!(visible_bodies(&mut alice, 11, &direct).await, ["hi"]);
     assert!(alice.ask(12, "set_retention", with_ttl(1)).await["ok"].is_object());
-    eventually("it is gone", async || visible_bodies(&mut alice, 13, &direct).await.is_empty())
-        .await;
+    bob.ask(101, "send", json!({ "to": "alice", "client_id": "2", "body": "brief" })).await;
+    eventually("only the later one is gone", async || {
+        visible_bodies(&mut alice, 13, &direct).await == ["hi"]
+    })
+    .await;
     assert_eq!(code(&alice.ask(14, "set_retention", with_ttl(0)).await), "bad_request");
 
     let path = format!("/v1/conversations/{}", direct.as_str().unwrap());
@@ -87,6 +90,9 @@ async fn the_lifetime_can_be_changed_over_both_interfaces() {
         let path = format!("{path}/retention");
         node.http("PUT", &path, Some(&node.backend_token()), Some(body)).await
     };
+    assert_eq!(put(json!({ "retention": { "ttl_ms": 1 } })).await.0, 200);
+    eventually("it is gone", async || visible_bodies(&mut alice, 13, &direct).await.is_empty())
+        .await;
     assert_eq!(put(json!({ "retention": "forever" })).await.0, 200);
     let found = node.http("GET", &path, Some(&node.backend_token()), None).await.1;
     assert_eq!(found["retention"], "forever");

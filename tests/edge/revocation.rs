@@ -37,6 +37,14 @@ pub(crate) fn own_admin(node: &TestNode) -> String {
     key.mint(&grant("ops", Rights::Admin)).unwrap()
 }
 
+/// A token for Ann that outlasts the shared key: that neither signs it, nor the token that requests it.
+async fn lasting_token(node: &TestNode) -> String {
+    node_signed_token(node).await;
+    let request = Some(json!({ "user": "ann" }));
+    let (_, created) = node.http("POST", "/v1/tokens", Some(&own_admin(node)), request).await;
+    created["token"].as_str().unwrap().to_owned()
+}
+
 async fn administer(node: &TestNode, method: &str, path: &str, body: Option<Value>) {
     let (status, response) = node.http(method, path, Some(&own_admin(node)), body).await;
     assert!(status < 300, "{method} {path}: {response}");
@@ -181,7 +189,7 @@ async fn nothing_after_a_revocation_reaches_a_connection_or_a_feed_at_lagging_no
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_retirement_closes_the_idle_connections_of_its_key_and_no_other() {
     let node = TestNode::start().await;
-    let (token, _) = node_signed_token(&node).await;
+    let token = lasting_token(&node).await;
     let mut ann = node.websocket().await;
     ann.connect(&token, "phone", json!({})).await;
     let thief = node.client("bob", "phone").await;
@@ -220,7 +228,7 @@ async fn an_expiry_ends_a_feed_and_a_link_and_a_fresh_token_skips_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_retirement_breaks_transfers_off_and_ends_file_urls() {
     let node = TestNode::start().await;
-    let (ann, _) = node_signed_token(&node).await;
+    let ann = lasting_token(&node).await;
     // More than the sockets' buffers hold.
     let (_, file) = try_upload(&node, "ann", "", vec![7; 24 << 20]).await;
     let id = file["file"]["id"].as_str().unwrap();

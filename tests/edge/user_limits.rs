@@ -53,7 +53,7 @@ async fn bytes_are_limited_on_all_devices_until_a_backend_raises_the_limit() {
     let other = cluster.node((cluster.follower() + 1) % 3);
     let (mut phone, mut laptop) =
         (node.client("eve", "phone").await, node.client("eve", "laptop").await);
-    set_policies(other, json!({ "user_bytes_per_day": 100_000 })).await;
+    set_policies(other, json!({ "user_bytes_per_day": 100_000, "user_rate": null })).await;
     let first = json!({ "to": "ann", "client_id": "first", "body": "x".repeat(60_000) });
     let chat = phone.ask(2, "send", first.clone()).await["ok"]["conversation"].take();
     assert_eq!(say(&mut laptop, "eve", 60_000).await, FULL);

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
 use axum::routing::get;
+use roost_api::policies::PolicySet;
 use roost_storage::limits::REPORT_KEPT_MS;
 use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
@@ -113,6 +114,10 @@ fn assert_as_recorded(cluster: &Cluster, recording: &Path) {
             let response = cluster.ask(0, method, path, &read["body"]);
             response.filter(|(status, body)| *status != 503 && body["complete"] != false)
         });
+        if path == "/v1/policies" {
+            let stored: PolicySet = serde_json::from_value(recorded).unwrap();
+            recorded = serde_json::to_value(stored.with_current_defaults()).unwrap();
+        }
         remove_expired_reports(&mut found, now_ms);
         remove_expired_reports(&mut recorded, now_ms);
         assert_contains(&found, &recorded, path);

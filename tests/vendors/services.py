@@ -34,7 +34,7 @@ class Provider(Server):
     def __init__(self, authority: Authority) -> None:
         super().__init__(authority.context("http/1.1"))
         self._key = ec.generate_private_key(ec.SECP256R1())
-        claims = {"sub": "ann", "iss": self.url, "exp": 4_000_000_000}
+        claims = {"sub": "ann", "iss": self.url, "aud": "roost", "exp": 4_000_000_000}
         self.token = jwt.encode(claims, self._key, "ES256", {"kid": "one"})
 
     async def handle(self, _: Request) -> Response:

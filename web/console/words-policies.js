@@ -14,7 +14,8 @@ export const { say } = words(
     add: 'Whom may users add to them?',
     add_says: 'Also applies to the initial members of a new one.',
     presence: 'Whose presence may users see?',
-    presence_says: 'All other users appear offline. A conversation counts only once the other user has written in it or joined it, or the backend has added them.',
+    presence_says:
+      'All other users appear offline. A conversation counts only once the other user has written in it or joined it, or the backend has added them.',
     profiles: 'Who may set their own name and picture?',
     profiles_says: 'The backend can set them for any user.',
     profile_readers: 'Whose name and picture may users see?',

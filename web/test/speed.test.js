@@ -140,6 +140,8 @@ async function fill([ada, bo]) {
   })
   const { conversation } = await begin({ kind: 'direct', members: [bo] })
   await each(MESSAGES, (n) => send(conversation, n % 3 ? ada : bo, n))
+  // Otherwise it would open at the first unread message.
+  await nodes.ask('POST', `/v1/users/${ada}/requests`, { read: { conversation, seq: MESSAGES } }, token)
   return conversation
 }
 

@@ -199,7 +199,8 @@ for (const [name, end] of Object.entries(ENDINGS))
     await until('the history is deleted', async () => !(await has('secret results')))
     assert.ok(await has('half a thought'))
     assert.equal(await ann.page.getByText('secret results').count(), 0)
-    await ann.page.close()
+    await ann.page.unroute('**/token')
+    await ann.page.goto('about:blank')
     assert.deepEqual(
       pageErrors.splice(0).filter((text) => !/401/.test(text)),
       [],

@@ -28,6 +28,7 @@ test('a server can import the elements', async () => {
     'Roost',
     'RoostChat',
     'RoostConversations',
+    'clearCache',
   ])
 })
 

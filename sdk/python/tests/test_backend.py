@@ -95,10 +95,10 @@ def test_a_backend_reads_back_what_it_creates(cluster: Cluster, named: Named) ->
     backend.recall(room, 2)
     assert [message.seq for message in backend.history(room).items] == [1]
     [seen] = backend.conversations(cleo, newest_first=True).items
-    assert (seen.id, seen.role, seen.unread) == (room, "member", 0)
+    assert (seen.id, seen.role, seen.unread) == (room, "member", 1)
     assert [(member.user, member.read) for member in backend.members(room).items] == [
         (ann, 1),
-        (cleo, 2),
+        (cleo, 0),
     ]
     backend.delete_conversation(room)
     with pytest.raises(NotFound):

@@ -182,6 +182,8 @@ class Node:
             }
             if "body" in arguments and self.round % 2:
                 arguments["body"] = b"\xff"
+            if name == "unread":
+                arguments["muted"] = False
             if inspect.iscoroutine(result := method(**arguments)):
                 asyncio.run(result)
             elif isinstance(result, Iterator):

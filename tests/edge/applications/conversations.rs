@@ -157,7 +157,7 @@ async fn a_send_leaves_earlier_messages_unread() {
     assert_eq!(counts().await, json!([3, 3, 3]));
     let readers = ask(&node, "ann", "readers", json!({ "conversation": id, "seq": 1 })).await;
     assert_eq!(readers["read_count"], 0);
-    ask(&node, "bob", "arrange", json!({ "conversation": id, "notifications": false })).await;
+    ask(&node, "bob", "set_notifications", json!({ "conversation": id, "on": false })).await;
     assert_eq!(ask(&node, "bob", "unread", json!({ "muted": false })).await["unread"], 0);
     ask(&node, "bob", "read", json!({ "conversation": id, "seq": newest })).await;
     assert_eq!(counts().await, json!([0, null, 0]));

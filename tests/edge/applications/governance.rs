@@ -105,7 +105,7 @@ async fn a_backend_streams_types_and_signals_wherever_it_can_send() {
     for (operation, fields) in [
         ("append", json!({ "seq": 1, "offset": 0, "body": "Your results" })),
         ("typing", json!({})),
-        ("signal", json!({ "kind": "status" })),
+        ("signal", json!({ "type": "status" })),
     ] {
         let fields = merge(json!({ "conversation": id }), fields);
         assert_eq!(operation_error(node, "buyer", operation, fields.clone()).await, "forbidden");

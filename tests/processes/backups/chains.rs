@@ -75,7 +75,7 @@ fn a_cluster_prunes_only_its_own_older_chains() {
     assert_eq!(names(location.path()).len(), foreign.len() + 2, "manual backups stay");
     send(&node, "two");
     next_file(&node, "last log: ", &["log=2h"]);
-    assert_eq!(node.lines(&["backup", "list"]).len(), 4, "a heading and three clusters");
+    assert_eq!(node.lines(&["backup", "list"]).len(), 5, "a heading and four chains");
 
     let (new, cluster) = (TempDir::new().unwrap(), schedule_field(&node, "cluster: "));
     let why = failure(&run(new.path(), &["restore", folder]));
@@ -86,7 +86,7 @@ fn a_cluster_prunes_only_its_own_older_chains() {
     assert!(schedule(&restored, &[]).contains("paused: the cluster was restored"));
     let before = names(location.path());
     next_file(&restored, "last: ", &["paused=no"]);
-    assert_eq!(names(location.path()).len(), before.len() + 1, "the original's files stay");
+    assert_eq!(names(location.path()).len(), before.len() + 2, "the original's files stay");
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn a_copy_of_a_data_folder_leaves_the_originals_backups_alone() {
 
     let before = names(location.path());
     next_file(&copy, "last: ", &["paused=no"]);
-    assert_eq!(names(location.path()).len(), before.len() + 1);
+    assert_eq!(names(location.path()).len(), before.len() + 2);
     assert_ne!(schedule_field(&copy, "cluster: "), schedule_field(&node, "cluster: "));
 }
 

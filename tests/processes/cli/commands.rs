@@ -132,6 +132,11 @@ fn a_group_is_made_read_and_changed() {
     assert!(list[1].starts_with(&group) && list[1].ends_with("3       \"Lunch time\""), "{list:?}");
     node.lines(&["send", "--as", "erin", "--conversation", &group, "four"]);
     let readers = node.lines(&["group", "readers", &group, "3", "--as", "dave"]);
+    assert_eq!(readers, ["0 read, 3 unread"], "a send marks nothing as read");
+    let read = serde_json::json!({ "read": { "conversation": group, "seq": 3 } }).to_string();
+    let backend = node.lines(&["token", "--backend"]).remove(0);
+    crate::node::http(&node, "POST /v1/users/erin/requests", &backend, &read);
+    let readers = node.lines(&["group", "readers", &group, "3", "--as", "dave"]);
     assert_eq!(readers, ["1 read, 2 unread", "erin"]);
     let others =
         node.lines(&["group", "readers", &group, "3", "--as", "dave", "--unread", "--json"]);

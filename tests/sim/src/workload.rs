@@ -10,7 +10,7 @@ use crate::client::{
 };
 use crate::files::{Uploader, moves};
 use crate::generated::Generated;
-use crate::plan::WARMUP_MS;
+use crate::plan::{Kind, WARMUP_MS};
 use crate::random::Random;
 use crate::space::{self, Shortage};
 use crate::tokens::tokens;
@@ -124,7 +124,8 @@ impl World {
         }
         if let Some(leaving) = leaving {
             let may_evict = shortage.as_ref().is_some_and(Shortage::may_evict);
-            self.start(DeletionScenario::new(guest, host, may_evict).run(
+            let has_jumps = self.plan.faults.iter().any(|it| matches!(it.kind, Kind::Jump { .. }));
+            self.start(DeletionScenario::new(guest, host, may_evict, has_jumps).run(
                 backend.clone(),
                 keys,
                 leaving,

@@ -113,7 +113,8 @@ fn apply_ops(ops: Vec<Op>) -> (SimDisk, Model) {
 #[test]
 fn the_same_calls_give_the_golden_bytes() {
     let written = dump(&apply_ops(recycling_ops()).0);
-    assert!(written == GOLDEN, "the format changed; this build writes\n{written}");
+    let expected = format!("{GOLDEN}0000000004.newest\n");
+    assert!(written == expected, "the format changed; this build writes\n{written}");
 }
 
 #[test]

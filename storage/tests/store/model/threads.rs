@@ -275,7 +275,7 @@ impl Model {
         if user.is_some_and(|user| {
             let is_reserved =
                 message.is_system() && self.safeguards.are_active && !self.governed.by_backend;
-            (*user != message.sender || is_reserved)
+            (*user != message.sender || is_reserved && !only_stops)
                 && !(only_stops && self.may_stop(user, &id, message))
         }) {
             return Err(forbidden());

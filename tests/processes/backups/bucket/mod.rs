@@ -177,7 +177,7 @@ fn a_schedule_sees_only_its_own_prefix_and_wrong_settings_are_named() {
     }
     next_file(&node, "last: ", &["to=s3://chat/p", "keep=2", "log=1h", "encrypt=yes"]);
     next_file(&node, "last log: ", &["log=2h"]);
-    assert_eq!(["s3://chat/p", "s3://chat/p/staging", "s3://chat/p2"].map(count), [2, 2, 1]);
+    assert_eq!(["s3://chat/p", "s3://chat/p/staging", "s3://chat/p2"].map(count), [3, 2, 1]);
     assert!(server.stdout(here, &["backup", "verify", "s3://chat/p/"]).contains("1 log parts"));
 
     assert!(node.failure(&["backup", "schedule", "to=s3://missing/p"]).contains("NoSuchBucket"));

@@ -46,6 +46,8 @@ pub(crate) struct DeletionScenario {
     sent: BTreeMap<(CompactString, u64), String>,
     /// Whether messages may be evicted in this run.
     may_evict: bool,
+    /// Whether a clock jumps in this run. A deletion may then be dated ahead, and its name has no valid token until that date.
+    has_clock_jumps: bool,
 }
 
 fn guest() -> UserId {
@@ -68,8 +70,8 @@ fn is_sent_by(message: &Message, name: &str) -> bool {
 
 impl DeletionScenario {
     /// The two act through these clients.
-    pub(crate) fn new(guest: Client, host: Client, may_evict: bool) -> Self {
-        Self { guest, host, sent: BTreeMap::new(), may_evict }
+    pub(crate) fn new(guest: Client, host: Client, may_evict: bool, has_clock_jumps: bool) -> Self {
+        Self { guest, host, sent: BTreeMap::new(), may_evict, has_clock_jumps }
     }
 
     /// Runs the whole scenario, even past the end of the faults.
@@ -207,6 +209,7 @@ impl DeletionScenario {
         let first = send_request(Target::User(HOST.into()), &format!("{GUEST}-1"), "new");
         let sent = match self.guest.retry_until_known(first, Until::Answered).await {
             Some((Ok(OkBody::Sent(sent)), _)) => sent,
+            Some((Err(ErrorCode::Unauthorized), _)) if self.has_clock_jumps => return Ok(()),
             other => return Err(format!("the new guest's message got {other:?}")),
         };
         (self.guest.applied, self.host.applied) = (sent.applied, sent.applied);
