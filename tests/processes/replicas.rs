@@ -1,4 +1,4 @@
-//! Tests of non-voting replicas, following `docs/operations/replicas.md`.
+//! Tests of non-voting replicas, following `docs/operations/membership.md`.
 
 use std::fs;
 use std::path::Path;

@@ -2,7 +2,7 @@
 //
 // Times are printed, never asserted. The test checks their causes: modules are preloaded, and long lists render only
 // the rows near the viewport and leave no gap. With ROOST_TEST_ALL=1, ROOST_LONG=1 runs the benchmark that
-// docs/feature-costs.md quotes, which uses a very large account and takes some minutes.
+// docs/internals/feature-costs.md quotes, which uses a very large account and takes some minutes.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
