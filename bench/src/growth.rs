@@ -10,8 +10,7 @@ use anyhow::{Context as _, ensure};
 use axum::{Json, Router, routing};
 use clap::Args;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use roost_protocol::Operation;
-use roost_protocol::request::{QueryPresence, SetPush};
+use roost_protocol::{QueryPresence, Request, SetPush, build};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -98,8 +97,8 @@ impl Fixture {
         let count = conversations * EXPIRED_PER_CONVERSATION;
         run_concurrently(count, async |_| send("writer", READER, Some(1_000)).await).await?;
         sleep(Duration::from_secs(2)).await;
-        let push = SetPush { token: Some(SHOP.into()), service: Some("apns".into()) };
-        ask(&mut backend.device(SHOP).await?, &Operation::SetPush(push), 1).await?;
+        let push = build!(SetPush { token: Some(SHOP.into()), service: Some("apns".into()) });
+        ask(&mut backend.device(SHOP).await?, &Request::SetPush(push), 1).await?;
         backend.put("/v1/policies", json!({ "presence": "shared" })).await?;
         let (url, notified) = receive_notifications().await?;
         backend.put("/v1/webhooks/push", json!({ "url": url, "kinds": ["push"] })).await?;
@@ -132,7 +131,7 @@ impl Fixture {
         }
         let mut shop = self.backend.device(SHOP).await?;
         let users = (0..PAGE).map(|n| user_id(n).into()).collect();
-        let presence = Operation::Presence(QueryPresence { users });
+        let presence = Request::Presence(build!(QueryPresence { users }));
         let seconds = node.cpu_during(ask(&mut shop, &presence, BATCH_SIZE)).await?;
         costs.push(("Presence under a `shared` policy", seconds / BATCH_SIZE as f64));
         drop(shop);

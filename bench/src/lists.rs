@@ -10,8 +10,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use reqwest::Method;
 use roost_protocol::limits::MAX_USERS_PER_REQUEST;
-use roost_protocol::request::SendMessage;
-use roost_protocol::{Body, Operation, Target};
+use roost_protocol::{Body, Request, SendMessage, Target, build};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, PORTS, Roost};
@@ -156,13 +155,12 @@ impl Fixture {
         let first = json!({ "conversation": conversation, "client_id": client_id(), "body": "x" });
         let thread = backend.request(WRITER, json!({ "send": first })).await?["seq"].as_u64();
         let reply = || {
-            Operation::Send(SendMessage {
+            Request::Send(build!(SendMessage {
                 target: Target::Conversation(conversation.as_str().into()),
                 client_id: client_id(),
-                body: Body::from("A reply of about the usual length.").in_thread(thread),
-                content_type: None,
-                ttl_ms: None,
-            })
+                body: Body::from("A reply of about the usual length."),
+                thread
+            }))
         };
         pipeline(&mut backend.device(WRITER).await?, reply, size).await?;
         let path = format!("/v1/conversations/{conversation}/messages?after=0&limit=1");

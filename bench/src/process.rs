@@ -149,7 +149,7 @@ impl Processes {
     pub(crate) fn cpu(&self) -> Cpu {
         let ticks = |pid: &u32| Some(stat(*pid)?.get(11..15)?.iter().sum::<f64>());
         let servers = self.0.iter().filter_map(ticks).sum::<f64>() / TICKS_PER_SECOND;
-        Cpu { servers, driver: roost::config::cpu_seconds() }
+        Cpu { servers, driver: roost_config::cpu_seconds() }
     }
 
     /// The CPU seconds that they use during a short action, to the nanosecond. A thread that ends meanwhile is missed.

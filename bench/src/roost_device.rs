@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use bytes::BytesMut;
-use roost::auth::{Grant, Rights, SigningKey};
-use roost::keys::ClusterKeys;
-use roost_protocol::request::{Ack, Connect, SendMessage};
+use roost_config::auth::{Grant, Rights, SigningKey};
+use roost_config::keys::ClusterKeys;
 use roost_protocol::{
-    CompactString, Device, DeviceKind, Encoding, Operation, RequestRef, SUBPROTOCOL_MSGPACK,
-    Target, WEBSOCKET_PATH, format_compact, limits,
+    Ack, CompactString, Connect, Device, DeviceKind, Encoding, Request, SUBPROTOCOL_MSGPACK,
+    SendMessage, Target, WEBSOCKET_PATH, build, format_compact, limits,
 };
 use roost_tools::bench::delivery::{Inbox, Plan};
 use serde_json::{Value, json};
@@ -164,19 +163,19 @@ async fn log_in(
     ensure!(head.starts_with(b"HTTP/1.1 101"), "{}", String::from_utf8_lossy(&head));
     let protocol = Roost { group, requests: 0, start: 0, seq: 0, encoded: BytesMut::new() };
     let mut client = Client { link, protocol };
-    let device = Device { id: "phone".into(), kind: DeviceKind::App };
+    let device = build!(Device { id: "phone".into(), kind: DeviceKind::App });
     let (token, after, window, applied, mark) = (token.into(), None, None, None, None);
-    let connect = Operation::Connect(Connect { token, device, after, window, applied, mark });
+    let connect = Request::Connect(build!(Connect { token, device, after, window, applied, mark }));
     let tail = call(&mut client, &connect, "tail").await?;
     if tail > 0 {
-        call(&mut client, &Operation::Ack(Ack { seq: tail }), "cursor").await?;
+        call(&mut client, &Request::Ack(build!(Ack { seq: tail })), "cursor").await?;
     }
     (client.protocol.start, client.protocol.seq) = (tail, tail);
     Ok(client)
 }
 
 /// Makes a request, and returns one number of its response.
-async fn call(client: &mut Client<Roost>, request: &Operation, field: &str) -> anyhow::Result<u64> {
+async fn call(client: &mut Client<Roost>, request: &Request, field: &str) -> anyhow::Result<u64> {
     let number = |ok: Reader<'_>| ok.field(field)?.with_context(|| format!("no {field}"))?.number();
     exchange(client, request, number).await
 }
@@ -184,7 +183,7 @@ async fn call(client: &mut Client<Roost>, request: &Operation, field: &str) -> a
 /// Repeats a request, checking only that each succeeds.
 pub(crate) async fn ask(
     client: &mut Client<Roost>,
-    request: &Operation,
+    request: &Request,
     count: usize,
 ) -> anyhow::Result<()> {
     for _ in 0..count {
@@ -196,7 +195,7 @@ pub(crate) async fn ask(
 /// Pipelines requests up to the node's limit, until the given number have succeeded. Skips pushes.
 pub(crate) async fn pipeline(
     Client { link, protocol }: &mut Client<Roost>,
-    request: impl Fn() -> Operation,
+    request: impl Fn() -> Request,
     count: usize,
 ) -> anyhow::Result<()> {
     let (mut done, mut in_flight) = (0, 0);
@@ -224,7 +223,7 @@ pub(crate) async fn pipeline(
 /// Makes a request, and reads its response with `read`. Skips pushes.
 async fn exchange<T>(
     client: &mut Client<Roost>,
-    request: &Operation,
+    request: &Request,
     read: impl FnOnce(Reader<'_>) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     client.protocol.request(LOGIN, request, &mut client.link.output);
@@ -249,11 +248,15 @@ pub(crate) struct Roost {
 }
 
 impl Roost {
-    fn request(&mut self, kind: u64, operation: &Operation, output: &mut Vec<u8>) {
+    fn request(&mut self, kind: u64, operation: &Request, output: &mut Vec<u8>) {
         self.requests += 1;
         self.encoded.clear();
-        let request = RequestRef { id: self.requests * KINDS + kind, operation };
-        Encoding::MessagePack.encode_request(request, &mut self.encoded);
+        Encoding::MessagePack.write_request(
+            self.requests * KINDS + kind,
+            operation,
+            false,
+            &mut self.encoded,
+        );
         write_frame(BINARY, &self.encoded, output);
     }
 
@@ -297,14 +300,14 @@ impl Protocol for Roost {
             None => Target::Conversation(self.group.clone().context("not in a group")?),
         };
         let (client_id, body) = (client_id(), body.into());
-        let message = SendMessage { target, client_id, body, content_type: None, ttl_ms: None };
-        self.request(SEND, &Operation::Send(message), output);
+        let message = build!(SendMessage { target, client_id, body });
+        self.request(SEND, &Request::Send(message), output);
         Ok(())
     }
 
     fn acknowledge(&mut self, last: bool, output: &mut Vec<u8>) -> anyhow::Result<()> {
         let kind = if last { LAST_ACK } else { ACK };
-        self.request(kind, &Operation::Ack(Ack { seq: self.seq }), output);
+        self.request(kind, &Request::Ack(build!(Ack { seq: self.seq })), output);
         Ok(())
     }
 

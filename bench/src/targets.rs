@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, ValueEnum};
-use roost::open_files;
+use roost_config::open_files;
 use roost_tools::bench::delivery::Plan;
 use serde_json::{Value, json};
 

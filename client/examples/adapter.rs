@@ -11,8 +11,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use roost_client::protocol::request::{CreateConversation, Edit, History, Recall, SendMessage};
-use roost_client::protocol::{CompactString, ConversationKind, ItemContent, Target, Token};
+use roost_client::protocol::{
+    CompactString, ConversationKind, CreateConversation, Edit, History, ItemContent, Recall,
+    SendMessage, Target, Token, build,
+};
 use roost_client::{
     Calls as _, Client, ClientError, ClientOptions, Delivery, Endpoint, FetchedToken, Items, Link,
     TokenSource, Transport, Trust,
@@ -124,7 +126,7 @@ async fn execute(client: &Client, operation: &str, fields: &Value) -> Result<Val
                 Some(user) => Target::User(user.into()),
                 None => Target::Conversation(conversation),
             };
-            let message = SendMessage { target, client_id, body, content_type: None, ttl_ms: None };
+            let message = build!(SendMessage { target, client_id, body });
             let sent = client.send(message).await?;
             return Ok(json!({"conversation": sent.conversation, "seq": sent.seq}));
         }
@@ -133,19 +135,20 @@ async fn execute(client: &Client, operation: &str, fields: &Value) -> Result<Val
             let members = members.filter_map(Value::as_str).map(CompactString::from).collect();
             let kind = ConversationKind::Group;
             let (name, retention) = (None, None);
-            let request = CreateConversation { kind, members, name, retention, client_id };
+            let request = build!(CreateConversation { kind, members, name, retention, client_id });
             let created = client.create_conversation(request).await?;
             return Ok(json!({"conversation": created.conversation}));
         }
         "edit" => {
-            client.edit(Edit { conversation, seq, client_id, body }).await?;
+            client.edit(build!(Edit { conversation, seq, client_id, body: Some(body) })).await?;
         }
         "recall" => {
-            client.recall(Recall { conversation, seq, client_id }).await?;
+            client.recall(build!(Recall { conversation, seq, client_id })).await?;
         }
         "history" => {
             let (before, after, limit, applied) = (None, None, None, None);
-            let page = client.history(History { conversation, before, after, limit, applied });
+            let page =
+                client.history(build!(History { conversation, before, after, limit, applied }));
             return Ok(json!({"count": page.await?.messages.len()}));
         }
         "read" => {

@@ -10,9 +10,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_protocol::current::{Request, Response};
-use roost_protocol::reply::Connected;
-use roost_protocol::{CompactString, Device, DeviceKind, OkBody, Operation, Token, limits};
+use roost_protocol::{
+    CompactString, Connected, Device, DeviceKind, Request, Response, Token, build, limits,
+};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
@@ -23,7 +23,6 @@ use crate::items::{Feed, Items};
 use crate::notices::{Notices, PresenceTracker, Source};
 use crate::options::{ConnectOptions, Endpoint, Transport, Trust};
 use crate::pending::LastRejection;
-use crate::released::added::{AddedPushes, Listeners, released};
 use crate::requests::Requests;
 use crate::traffic::{Deadline, Traffic};
 use crate::wss::Wss;
@@ -123,7 +122,7 @@ impl ClientOptions {
         Self {
             endpoints,
             tokens: tokens.into(),
-            device: Device { id: device.into(), kind: DeviceKind::App },
+            device: build!(Device { id: device.into(), kind: DeviceKind::App }),
             transport: Transport::Quic,
             trust,
             server_name: "roost".to_owned(),
@@ -188,7 +187,6 @@ pub struct Client {
     commands: mpsc::Sender<Command>,
     link: watch::Receiver<Link>,
     notices: Source,
-    listeners: Listeners,
     traffic: Traffic,
     call_timeout: Duration,
 }
@@ -260,14 +258,10 @@ impl Client {
         let (feed, items) = Feed::new(window, commands.clone());
         let call_timeout = options.call_timeout;
         let (presence, notices) = PresenceTracker::new();
-        let listeners = Listeners::default();
-        let driver = Driver::new((options, wss), queue, link, feed, presence, listeners.clone());
+        let driver = Driver::new((options, wss), queue, link, feed, presence);
         let traffic = driver.traffic.clone();
         tokio::spawn(driver.run());
-        Ok((
-            Self { commands, link: link_receiver, notices, listeners, traffic, call_timeout },
-            items,
-        ))
+        Ok((Self { commands, link: link_receiver, notices, traffic, call_timeout }, items))
     }
 
     /// Watches the connection state.
@@ -275,16 +269,10 @@ impl Client {
         self.link.clone()
     }
 
-    /// Subscribes to typing notices, and to presence changes of the users passed to [`crate::Calls::presence`], across
-    /// reconnections.
+    /// Subscribes to notices from now on, across reconnections. The users passed to [`crate::Calls::presence`] stay watched.
+    /// A watch of profiles ends with its connection, so ask again whenever the [link](Self::link) is up.
     pub fn notices(&self) -> Notices {
         self.notices.notices()
-    }
-
-    /// Signals, chunks of streaming messages and changes of watched profiles: from now on, and over all connections. A
-    /// watch of profiles ends with its connection, so ask again whenever the [link](Self::link) is up.
-    pub fn added_pushes(&self) -> AddedPushes {
-        self.listeners.listen()
     }
 
     /// Executes an operation by `deadline`, retrying where that is safe. Calls are sent in the order they were made,
@@ -296,10 +284,10 @@ impl Client {
     /// [`ClientError::DeadlineExceeded`].
     pub async fn call_by(
         &self,
-        operation: Operation,
+        operation: Request,
         deadline: Instant,
-    ) -> Result<OkBody, ClientError> {
-        released(self.execute_by(operation.into(), Deadline::fixed(deadline)).await?)
+    ) -> Result<Response, ClientError> {
+        self.execute_by(operation, Deadline::fixed(deadline)).await
     }
 
     async fn execute_by(

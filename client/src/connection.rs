@@ -12,17 +12,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use roost_protocol::current::{Frame, Request, RequestKind, Response};
-use roost_protocol::reply::Connected;
-use roost_protocol::request::Connect;
 use roost_protocol::{
-    AnyPush, CloseCode, Encoding, ErrorBody, ErrorCode, OkBody, Operation, Push, limits,
+    CloseCode, Connect, Connected, Encoding, ErrorBody, ErrorCode, Frame, Push, Request,
+    RequestKind, Response, build, limits,
 };
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use crate::error::{ClientError, CloseReason};
 use crate::options::{ConnectOptions, Transport};
-use crate::released::added::{AddedPushes, Listeners, released};
 use crate::requests::{Requests, wrong_response};
 use crate::traffic::{Deadline, Traffic};
 use crate::transport::{self, Sink, Source};
@@ -52,7 +49,6 @@ struct Shared {
     table: Mutex<PendingRequests>,
     closed: watch::Sender<Option<CloseReason>>,
     close: Notify,
-    listeners: Listeners,
     traffic: Traffic,
 }
 
@@ -117,7 +113,7 @@ impl Connection {
         options: &ConnectOptions,
         wss: Option<&Wss>,
     ) -> Result<(Self, Pushes), ClientError> {
-        let opening = Self::open_untimed(options, wss, Listeners::default(), Traffic::new());
+        let opening = Self::open_untimed(options, wss, Traffic::new());
         let opened = tokio::time::timeout(options.connect_timeout, opening).await;
         opened.map_err(|_| transport::connect_error(options, &"timed out"))?
     }
@@ -126,13 +122,12 @@ impl Connection {
     pub(crate) fn open_untimed<'a>(
         options: &'a ConnectOptions,
         wss: Option<&'a Wss>,
-        listeners: Listeners,
         traffic: Traffic,
     ) -> BoxFuture<'a, Result<(Self, Pushes), ClientError>> {
         Box::pin(async move {
             traffic.set_connected(false);
             let (transport, sink, source) = transport::open(options, &traffic, wss).await?;
-            let shared = Arc::new(Shared::new(options, transport, listeners, traffic));
+            let shared = Arc::new(Shared::new(options, transport, traffic));
             let (requests, queue) = mpsc::channel(limits::MAX_IN_FLIGHT);
             let window = limits::window_size(options.window) as usize;
             let (pushes, pushed) = mpsc::channel(window + EXTRA_PUSH_CAPACITY);
@@ -144,17 +139,16 @@ impl Connection {
             };
             tokio::spawn(driver.run(sink, source, queue, pushes));
 
-            let connect = Connect {
+            let connect = build!(Connect {
                 token: options.token.clone(),
                 device: options.device.clone(),
                 after: options.after,
                 window: options.window,
                 applied: options.applied,
-                mark: options.mark.clone(),
-            };
-            let reply =
-                shared.submit(&requests, &Request::Connect(connect.into())).await?.wait().await;
-            let OkBody::Connected(connected) =
+                mark: options.mark.clone()
+            });
+            let reply = shared.submit(&requests, &Request::Connect(connect)).await?.wait().await;
+            let Response::Connected(connected) =
                 reply.map_err(|error| connect_failed(options, error))?
             else {
                 return Err(wrong_response());
@@ -180,22 +174,15 @@ impl Connection {
     ///
     /// # Errors
     /// [`ClientError::Closed`]: the request has no effect.
-    pub async fn submit(&self, operation: &Operation) -> Result<PendingReply, ClientError> {
-        self.shared.submit(&self.requests, &operation.clone().into()).await
+    pub async fn submit(&self, operation: &Request) -> Result<PendingReply, ClientError> {
+        self.shared.submit(&self.requests, operation).await
     }
 
     /// Sends a request without waiting; `None` if too many are in flight.
     ///
     /// # Errors
     /// [`ClientError::Closed`]: the request has no effect.
-    pub fn try_submit(&self, operation: &Operation) -> Result<Option<PendingReply>, ClientError> {
-        self.try_submit_request(&operation.clone().into())
-    }
-
-    pub(crate) fn try_submit_request(
-        &self,
-        operation: &Request,
-    ) -> Result<Option<PendingReply>, ClientError> {
+    pub fn try_submit(&self, operation: &Request) -> Result<Option<PendingReply>, ClientError> {
         let Ok(slot) = self.requests.try_reserve() else {
             self.shared.check_open()?;
             return Ok(None);
@@ -207,11 +194,6 @@ impl Connection {
         let (pending, bytes) = self.shared.register(operation, permit, deadline)?;
         slot.send(bytes);
         Ok(Some(pending))
-    }
-
-    /// Signals, chunks of streaming messages and changes of watched profiles, from now on.
-    pub fn added_pushes(&self) -> AddedPushes {
-        self.shared.listeners.listen()
     }
 
     /// How long the node has been silent.
@@ -244,7 +226,7 @@ impl Connection {
 
 impl Requests for Connection {
     async fn execute(&self, operation: Request) -> Result<Response, ClientError> {
-        self.shared.submit(&self.requests, &operation).await?.response().await
+        self.shared.submit(&self.requests, &operation).await?.wait().await
     }
 }
 
@@ -268,12 +250,7 @@ fn connect_failed(options: &ConnectOptions, error: ClientError) -> ClientError {
 }
 
 impl Shared {
-    fn new(
-        options: &ConnectOptions,
-        transport: Transport,
-        listeners: Listeners,
-        traffic: Traffic,
-    ) -> Self {
+    fn new(options: &ConnectOptions, transport: Transport, traffic: Traffic) -> Self {
         Self {
             transport,
             call_timeout: options.call_timeout,
@@ -282,7 +259,6 @@ impl Shared {
             table: Mutex::new(PendingRequests { waiting: HashMap::new(), closing: None }),
             closed: watch::Sender::new(None),
             close: Notify::new(),
-            listeners,
             traffic,
         }
     }
@@ -368,11 +344,7 @@ impl PendingReply {
     ///
     /// # Errors
     /// [`ClientError::Refused`], [`ClientError::Lost`] or [`ClientError::DeadlineExceeded`].
-    pub async fn wait(self) -> Result<OkBody, ClientError> {
-        released(self.response().await?)
-    }
-
-    pub(crate) async fn response(mut self) -> Result<Response, ClientError> {
+    pub async fn wait(mut self) -> Result<Response, ClientError> {
         match self.deadline.limit(&mut self.reply).await {
             Some(Ok(answer)) => answer.map_err(ClientError::Refused),
             Some(Err(_)) => {
@@ -443,11 +415,7 @@ impl Driver {
             let request_kind = |id| Some(self.shared.table.lock().waiting.get(&id)?.kind);
             match self.encoding.read_frame(&bytes, &request_kind) {
                 Ok(Some(Frame::Outcome(id, outcome))) => self.shared.answer(id, outcome),
-                Ok(Some(Frame::Push(push))) => match AnyPush::from_current(push) {
-                    Some(AnyPush::Released(push)) => self.push(push, pushes).await,
-                    Some(AnyPush::Added(push)) => self.shared.listeners.notify(push),
-                    None => {}
-                },
+                Ok(Some(Frame::Push(push))) => self.push(push, pushes).await,
                 Ok(_) => {}
                 Err(error) => return CloseReason::lost(error.to_string()),
             }

@@ -8,11 +8,14 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use roost_protocol::request::Ack;
-use roost_protocol::{CloseCode, CompactString, ErrorCode, OkBody, Operation, Push, Token, limits};
+use roost_protocol::{
+    Ack, CloseCode, CompactString, ErrorCode, ItemsPush, Push, Request, Response, Token, build,
+    limits,
+};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+use crate::calls::Calls as _;
 use crate::client::{ClientOptions, Command, Link, TokenSource};
 use crate::connection::{Connection, Pushes};
 use crate::error::{ClientError, CloseReason};
@@ -20,8 +23,6 @@ use crate::items::{Feed, OfferResult};
 use crate::notices::{Notice, Presence, PresenceTracker};
 use crate::pending::{AttemptOutcome, PendingCalls};
 use crate::probe::{ProbeTimeout, probe};
-use crate::released::added::Listeners;
-use crate::released::calls::Calls as _;
 use crate::traffic::Traffic;
 use crate::transport::connect_error;
 
@@ -44,7 +45,6 @@ pub(crate) struct Driver {
     link: watch::Sender<Link>,
     feed: Feed,
     watched: PresenceTracker,
-    listeners: Listeners,
     pub(crate) traffic: Traffic,
     probe_timeout: ProbeTimeout,
     calls: PendingCalls,
@@ -70,7 +70,7 @@ struct AckState {
     /// The sequence of the acknowledgement in flight.
     pending_seq: u64,
     /// The acknowledgement in flight.
-    pending: Option<BoxFuture<'static, Result<OkBody, ClientError>>>,
+    pending: Option<BoxFuture<'static, Result<Response, ClientError>>>,
 }
 
 /// Why a connection is no longer served.
@@ -98,7 +98,6 @@ impl Driver {
         link: watch::Sender<Link>,
         feed: Feed,
         watched: PresenceTracker,
-        listeners: Listeners,
     ) -> Self {
         Self {
             mark: options.mark.clone(),
@@ -110,7 +109,6 @@ impl Driver {
             link,
             feed,
             watched,
-            listeners,
             calls: PendingCalls::default(),
             applied: 0,
             next_endpoint: 0,
@@ -172,8 +170,7 @@ impl Driver {
         if self.failures.saturating_add(1) < self.nodes() {
             options.connect_timeout = options.connect_timeout.min(FIRST_CONNECT_TIMEOUT);
         }
-        let (listeners, traffic) = (self.listeners.clone(), self.traffic.clone());
-        let opening = Connection::open_untimed(&options, self.wss.as_ref(), listeners, traffic);
+        let opening = Connection::open_untimed(&options, self.wss.as_ref(), self.traffic.clone());
         let opened =
             self.probe_timeout.connect(&self.traffic, options.connect_timeout, opening).await;
         let (connection, pushes) =
@@ -346,18 +343,19 @@ impl Driver {
     }
 
     fn pushed(&mut self, push: Push) -> Option<SessionEnd> {
-        let push = match push {
-            Push::Items(push) => push,
-            Push::Typing(push) => {
-                self.watched.pushed(Notice::Typing(push));
-                return None;
-            }
-            Push::Presence(push) => {
-                self.watched.changed(push, self.calls.has_presence_request());
-                return None;
-            }
-            Push::Closing(_) => return None,
-        };
+        match push {
+            Push::Items(push) => return self.items_pushed(push),
+            Push::Presence(push) => self.watched.changed(push, self.calls.has_presence_request()),
+            Push::Typing(push) => self.watched.pushed(Notice::Typing(push)),
+            Push::Signal(push) => self.watched.pushed(Notice::Signal(push)),
+            Push::Piece(push) => self.watched.pushed(Notice::Piece(push)),
+            Push::Profile(push) => self.watched.pushed(Notice::Profile(push)),
+            _ => {}
+        }
+        None
+    }
+
+    fn items_pushed(&mut self, push: ItemsPush) -> Option<SessionEnd> {
         for item in push.items {
             if self.feed.offer(item, push.mark.as_ref()) == OfferResult::Gap {
                 return Some(SessionEnd::Reconnect(CloseReason::lost("the node skipped an item")));
@@ -420,7 +418,7 @@ impl Driver {
             self.ack.deadline = None;
             return;
         }
-        if let Ok(Some(ack)) = connection.try_submit(&Operation::Ack(Ack { seq })) {
+        if let Ok(Some(ack)) = connection.try_submit(&Request::Ack(build!(Ack { seq }))) {
             self.ack.deadline = None;
             self.ack.pending_seq = seq;
             self.ack.pending = Some(ack.wait().boxed());
@@ -429,9 +427,9 @@ impl Driver {
         }
     }
 
-    fn acknowledged(&mut self, result: Result<OkBody, ClientError>) {
+    fn acknowledged(&mut self, result: Result<Response, ClientError>) {
         match result {
-            Ok(OkBody::Acked(acked)) => {
+            Ok(Response::Acked(acked)) => {
                 self.applied = self.applied.max(acked.applied);
                 self.ack.acknowledged = self.ack.acknowledged.max(self.ack.pending_seq);
                 self.failures = 0;
@@ -453,7 +451,7 @@ impl Driver {
         }
         let seq = self.feed.consumed();
         if seq > self.ack.acknowledged
-            && let Ok(pending) = connection.submit(&Operation::Ack(Ack { seq })).await
+            && let Ok(pending) = connection.submit(&Request::Ack(build!(Ack { seq }))).await
         {
             // If it fails, the device sees these items again: no harm.
             let _ = tokio::time::timeout(FINAL_ACK_TIMEOUT, pending.wait()).await;

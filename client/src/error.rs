@@ -3,8 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use roost_protocol::reply::Closing;
-use roost_protocol::{CloseCode, ErrorBody, ErrorCode};
+use roost_protocol::{CloseCode, Closing, ErrorBody, ErrorCode};
 
 /// Why a connection ended.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,14 +10,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use roost_protocol::reply::Connected;
-use roost_protocol::{CompactString, Item};
+use roost_protocol::{CompactString, Connected, Item};
 use tokio::sync::{Notify, mpsc};
 
 use crate::client::Command;
 
 /// An element of [`Items`].
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "nearly every delivery is an item")]
 pub enum Delivery {
     /// The next item.
     Item(Item),
@@ -224,7 +224,7 @@ impl Feed {
 
 #[cfg(test)]
 mod tests {
-    use roost_protocol::{Device, DeviceKind, ItemContent};
+    use roost_protocol::{Device, DeviceKind, ItemContent, build};
 
     use super::*;
 
@@ -234,13 +234,13 @@ mod tests {
     }
 
     fn item(seq: u64) -> Item {
-        Item { seq, content: ItemContent::Expired }
+        build!(Item { seq, content: ItemContent::Expired })
     }
 
     fn connected(head: u64, cursor: u64, resumed: bool) -> Connected {
-        Connected {
+        build!(Connected {
             user: "u".into(),
-            device: Device { id: "d".into(), kind: DeviceKind::App },
+            device: build!(Device { id: "d".into(), kind: DeviceKind::App }),
             node: 1,
             head,
             tail: 100,
@@ -249,10 +249,9 @@ mod tests {
             missed: 0,
             restored: false,
             applied: 0,
-            mark: None,
             server_time_ms: 0,
-            limits: roost_protocol::limits::Limits::default(),
-        }
+            limits: roost_protocol::Limits::default()
+        })
     }
 
     #[test]
@@ -312,8 +311,11 @@ mod tests {
         }
         for (round, before) in [10, 9].into_iter().enumerate() {
             let mark = CompactString::from(format!("life {round}"));
-            let restored =
-                Connected { restored: true, mark: Some(mark.clone()), ..connected(1, 7, false) };
+            let restored = build!(Connected {
+                restored: true,
+                mark: Some(mark.clone()),
+                ..connected(1, 7, false)
+            });
             feed.connected(feed.resume_after(), &restored);
             // Also while the consumer has not got there yet.
             assert_eq!((feed.resume_after(), feed.consumed()), (Some(0), 0));

@@ -5,7 +5,7 @@
 //! ends when its transport does. A [`Client`] stands on connections, one after the other: it finds
 //! a node that answers, repeats what was not answered, and resumes the pushes, so that its consumer
 //! sees each item once and in order whatever happens to nodes. Both offer every operation by the
-//! trait [`Requests`], and those of earlier releases also as methods of [`Calls`] and [`AddedCalls`].
+//! trait [`Requests`], and the common ones also as methods of [`Calls`].
 //!
 //! # Encryption
 //!
@@ -39,7 +39,7 @@ mod options;
 
 mod requests;
 
-mod released;
+mod calls;
 
 mod tls;
 
@@ -65,14 +65,13 @@ mod driver;
 
 mod client;
 
+pub use calls::{Call, Calls};
 pub use client::{AutoAck, Client, ClientOptions, FetchedToken, Link, TokenSource};
 pub use connection::{Connection, PendingReply, Pushes};
 pub use error::{ClientError, CloseReason};
 pub use items::{Delivery, Items};
 pub use notices::{Notice, Notices, Presence};
 pub use options::{ConnectOptions, Endpoint, InvalidEndpoint, Transport, Trust};
-pub use released::added::{AddedCalls, AddedPushes};
-pub use released::calls::{AddMembers, Ask, Calls, RemoveMembers};
 pub use requests::Requests;
 pub use roost_protocol as protocol;
 pub use transport::QuicSocket;

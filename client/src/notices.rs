@@ -1,27 +1,38 @@
-//! Typing and presence notices.
+//! The pushes that are not stored: typing, presence, signals, chunks of streaming messages, and changes of profiles.
 //!
 //! A presence subscription lasts for one connection. [`PresenceTracker`] tracks the watched users and their last reported state,
 //! so that the client can resubscribe after reconnecting and report missed changes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use roost_protocol::CompactString;
 use roost_protocol::limits::MAX_USERS_PER_REQUEST;
-pub use roost_protocol::reply::Presence;
-use roost_protocol::reply::{OnlineDevice, PresencePush, TypingPush};
+use roost_protocol::{
+    Append, CompactString, OnlineDevice, PresencePush, ProfilePush, SignalPush, TypingPush, build,
+};
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
 /// Maximum notices buffered for the slowest reader.
 const MAX_BUFFERED: usize = 1_024;
 
+/// The devices of users that are online; a user without any has an empty list.
+pub type Presence = BTreeMap<CompactString, Vec<OnlineDevice>>;
+
 /// An ephemeral notice.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Notice {
     /// A member of a conversation is typing.
     Typing(TypingPush),
     /// A device of a user passed to [`Calls::presence`](crate::Calls::presence) connected or disconnected.
     Presence(PresencePush),
+    /// A member sent a signal.
+    Signal(SignalPush),
+    /// A streaming message grew.
+    Piece(Append),
+    /// A watched user's profile changed.
+    Profile(ProfilePush),
     /// The reader lagged and missed this many notices. Request presence again if you rely on it.
     Missed(u64),
 }
@@ -106,7 +117,7 @@ impl PresenceTracker {
                 devices.iter().filter(|device| missing(&previous, device)).map(|it| (it, true));
             for (OnlineDevice { device, kind, .. }, online) in disconnected.chain(connected) {
                 let (user, device, kind) = (user.clone(), device.clone(), *kind);
-                self.notify(Notice::Presence(PresencePush { user, device, kind, online }));
+                self.notify(Notice::Presence(build!(PresencePush { user, device, kind, online })));
             }
         }
         for push in self.deferred.take().into_iter().flatten() {
@@ -146,7 +157,11 @@ fn apply_push(online: &mut Presence, push: &PresencePush) {
     let Some(devices) = online.get_mut(&push.user) else { return };
     devices.retain(|previous| previous.device != push.device);
     if push.online {
-        devices.push(OnlineDevice { device: push.device.clone(), kind: push.kind, since_ms: 0 });
+        devices.push(build!(OnlineDevice {
+            device: push.device.clone(),
+            kind: push.kind,
+            since_ms: 0
+        }));
     }
 }
 
@@ -157,17 +172,19 @@ mod tests {
     use super::*;
 
     fn online(user: &str, devices: &[&str]) -> Presence {
-        let device = |device: &&str| OnlineDevice {
-            device: CompactString::from(*device),
-            kind: DeviceKind::App,
-            since_ms: 1,
+        let device = |device: &&str| {
+            build!(OnlineDevice {
+                device: CompactString::from(*device),
+                kind: DeviceKind::App,
+                since_ms: 1
+            })
         };
         [(user.into(), devices.iter().map(device).collect())].into()
     }
 
     fn presence_notice(user: &str, device: &str, online: bool) -> Notice {
         let (user, device, kind) = (user.into(), device.into(), DeviceKind::App);
-        Notice::Presence(PresencePush { user, device, kind, online })
+        Notice::Presence(build!(PresencePush { user, device, kind, online }))
     }
 
     #[tokio::test]
@@ -195,7 +212,7 @@ mod tests {
         let (mut watched, source) = PresenceTracker::new();
         let mut notices = source.notices();
         let (user, device, kind) = ("bob".into(), "phone".into(), DeviceKind::App);
-        watched.changed(PresencePush { user, device, kind, online: true }, true);
+        watched.changed(build!(PresencePush { user, device, kind, online: true }), true);
         watched.answered(&online("bob", &[]));
         watched.requests();
         watched.on_resubscribed(online("bob", &[]));

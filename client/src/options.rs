@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_protocol::{CompactString, Device, DeviceKind, Encoding, Token, limits};
+use roost_protocol::{CompactString, Device, DeviceKind, Encoding, Token, build, limits};
 
 use crate::transport::QuicSocket;
 
@@ -157,7 +157,7 @@ impl ConnectOptions {
             trust,
             server_name: "roost".to_owned(),
             token: token.into(),
-            device: Device { id: device.into(), kind: DeviceKind::App },
+            device: build!(Device { id: device.into(), kind: DeviceKind::App }),
             after: None,
             window: None,
             applied: None,

@@ -8,8 +8,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
-use roost_protocol::ErrorCode;
-use roost_protocol::current::{Effect, Request, RequestKind, Response};
+use roost_protocol::{Effect, ErrorCode, Request, RequestKind, Response};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -63,11 +62,7 @@ impl Attempt {
     pub(crate) fn online(&self) -> Option<Presence> {
         let Ok(Response::Presence(online)) = &self.result else { return None };
         let users = online.users.clone().into_iter();
-        Some(
-            users
-                .map(|(user, devices)| (user, devices.into_iter().map(Into::into).collect()))
-                .collect(),
-        )
+        Some(users.map(|(user, devices)| (user, devices.into_iter().collect())).collect())
     }
 }
 
@@ -126,10 +121,10 @@ impl PendingCalls {
                 self.waiting.remove(&call_id);
                 continue;
             }
-            match connection.try_submit_request(&call.operation) {
+            match connection.try_submit(&call.operation) {
                 Ok(Some(pending)) => {
                     call.rejection.lock().take();
-                    let attempt = pending.response().map(move |result| Attempt { call_id, result });
+                    let attempt = pending.wait().map(move |result| Attempt { call_id, result });
                     self.attempts.push(attempt.boxed());
                     self.sent.extend(self.waiting.remove_entry(&call_id));
                 }
@@ -248,29 +243,23 @@ fn is_retryable(error: &ClientError) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use roost_protocol::request::{ChangeMembers, Recall, SendMessage};
-    use roost_protocol::{ErrorBody, Extras, Operation, Post, Target};
+    use roost_protocol::{ErrorBody, Recall, Request, SendMessage, Target, build};
 
     use super::*;
 
     #[test]
     fn a_restore_ends_a_waiting_reply_but_no_other_message() {
         for (reply_to, left) in [(Some(7), 0), (None, 1)] {
-            let message = SendMessage {
+            let message = build!(SendMessage {
                 target: Target::User("bob".into()),
                 client_id: "1".into(),
                 body: "hi".into(),
-                content_type: None,
-                ttl_ms: None,
-            };
-            let extras = Box::new(Extras { reply_to, silent: true, ..Extras::default() });
+                reply_to,
+                silent: true
+            });
             let (reply, _answer) = oneshot::channel();
             let mut calls = PendingCalls::default();
-            calls.add(
-                Operation::Post(Post { message, extras }).into(),
-                reply,
-                LastRejection::default(),
-            );
+            calls.add(message.into(), reply, LastRejection::default());
             calls.forget_sequences();
             assert_eq!(calls.len(), left);
         }
@@ -278,24 +267,20 @@ mod tests {
 
     #[tokio::test]
     async fn a_rejected_retry_is_definitive_only_with_a_client_id() {
-        let change = ChangeMembers { conversation: "c".into(), members: vec!["alice".into()] };
-        let recall = Recall { conversation: "c".into(), seq: 1, client_id: "1".into() };
+        let change = build!(roost_protocol::RemoveMembers {
+            conversation: "c".into(),
+            members: vec!["alice".into()]
+        });
+        let recall = build!(Recall { conversation: "c".into(), seq: 1, client_id: "1".into() });
         let cases = [
-            (Operation::RemoveMembers(change.clone()), true, true),
-            (Operation::RemoveMembers(change), false, false),
-            (Operation::Recall(recall), true, false),
+            (Request::RemoveMembers(change.clone()), true, true),
+            (Request::RemoveMembers(change), false, false),
+            (Request::Recall(recall), true, false),
         ];
         for (operation, may_have_applied, expected) in cases {
             let (reply, answer) = oneshot::channel();
             let (attempts, not_before, rejection) = (1, None, LastRejection::default());
-            let call = Call {
-                operation: operation.into(),
-                reply,
-                attempts,
-                may_have_applied,
-                not_before,
-                rejection,
-            };
+            let call = Call { operation, reply, attempts, may_have_applied, not_before, rejection };
             let rejection = ErrorBody::new(ErrorCode::NotAMember, "not a member");
             call.end(Err(ClientError::Refused(rejection)));
             let error = answer.await.unwrap().unwrap_err();
@@ -310,10 +295,10 @@ mod tests {
             (ErrorCode::RateLimited, AttemptOutcome::Answered(0)),
             (ErrorCode::Overloaded, AttemptOutcome::Deferred),
         ] {
-            let recall = Recall { conversation: "c".into(), seq: 1, client_id: "1".into() };
+            let recall = build!(Recall { conversation: "c".into(), seq: 1, client_id: "1".into() });
             let (reply, _answer) = oneshot::channel();
             let call = Call {
-                operation: Operation::Recall(recall).into(),
+                operation: Request::Recall(recall),
                 reply,
                 attempts: 0,
                 may_have_applied: false,

@@ -3,8 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use roost_protocol::Operation;
-use roost_protocol::request::Ping;
+use roost_protocol::{Ping, Request};
 use tokio::time::Instant;
 
 use crate::connection::Connection;
@@ -79,7 +78,7 @@ pub(crate) async fn probe(connection: Connection, timeout: Duration) -> Option<D
     let upload = connection.longest_request() as f64 / MIN_BYTES_PER_SECOND;
     let timeout = timeout.saturating_add(Duration::from_secs_f64(upload));
     let answered = async {
-        if let Ok(Some(ping)) = connection.try_submit(&Operation::Ping(Ping {}))
+        if let Ok(Some(ping)) = connection.try_submit(&Request::Ping(Ping::default()))
             && ping.wait().await.is_ok()
         {
             return;

@@ -1,8 +1,8 @@
-//! The [`Requests`] trait, which executes any operation using the current protocol types.
+//! The [`Requests`] trait, which executes any operation.
 
 use std::future::Future;
 
-use roost_protocol::current::{Operation, Request, Response};
+use roost_protocol::{Operation, Request, Response};
 
 use crate::error::ClientError;
 

@@ -10,7 +10,6 @@ use roost_storage::command::Command;
 use tokio::time::Instant;
 
 /// The longest wait. With the timers' slack, it stays within the 100 ms of the protocol.
-#[doc(hidden)]
 pub const MAX_DEFERRAL: Duration = Duration::from_millis(90);
 /// Sends are flowing if a period has this many entries, and the last is more recent than [`MAX_GAP`].
 const MIN_ENTRIES: usize = 8;

@@ -41,7 +41,6 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_PEER_TIMEOUT: Duration = Duration::from_secs(27);
 
 /// What a pass waits for.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ErasureWait {
     /// Something that holds up the store, the log or the search index.
@@ -57,9 +56,7 @@ pub enum ErasureWait {
 }
 
 /// A node's erasure status. Times are in milliseconds since the Unix epoch.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct ErasureStatus {
     /// The cluster's setting, as this node has it.
     pub setting: Setting,

@@ -14,9 +14,8 @@ use std::time::Duration;
 use roost_raft::host;
 use roost_raft::jobs::{self, Job};
 use roost_storage::command::Command;
-use roost_storage::eviction::{EvictStep, Eviction};
 use roost_storage::files::{FILES_PER_STEP, FileCommand, FileId};
-use roost_storage::store::{EvictionPlan, EvictionSurvey};
+use roost_storage::retention::{EvictStep, Eviction, EvictionPlan, EvictionSurvey};
 use roost_storage::{Fault, version};
 use tokio::time::Instant;
 

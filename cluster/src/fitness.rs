@@ -35,7 +35,6 @@ const CAUGHT_UP: Duration = Duration::from_secs(2);
 
 /// Why a node does not serve clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Unfit {
     /// It is too far behind the leader.
     Behind,

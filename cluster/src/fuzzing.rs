@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use roost_storage::command::{Command, Rejection, Reply};
-use roost_storage::model::{ConversationId, DeviceId, DeviceKind, FileId, Part, ShardId, UserId};
+use roost_storage::devices::DeviceKind;
+use roost_storage::files::{FileId, Part};
+use roost_storage::model::{ConversationId, DeviceId, ShardId, UserId};
 use roost_storage::parts::PartName;
 use roost_storage::{Fault, codec};
 

@@ -10,10 +10,11 @@ use futures_util::FutureExt as _;
 use roost_raft::host;
 use roost_raft::jobs::{self, Job};
 use roost_storage::command::Command;
-use roost_storage::eviction::EvictStep;
-use roost_storage::store::{
-    ExpirySearch, FileSearch, ReleaseSearch, StreamSearch, TraceSearch, TrimSearch, View,
-};
+use roost_storage::files::FileSearch;
+use roost_storage::legacy::TraceSearch;
+use roost_storage::retention::{EvictStep, ExpirySearch, ReleaseSearch, TrimSearch};
+use roost_storage::store::View;
+use roost_storage::streams::StreamSearch;
 use roost_storage::{Fault, version};
 use tokio::time::Instant;
 

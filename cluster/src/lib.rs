@@ -25,7 +25,7 @@
 //! | [`monitor`], [`fitness`], [`run_recorder`], [`scrub`] | periodic checks |
 //! | [`garbage_collection`], [`eviction`] | background deletion |
 //! | [`dispatch`] | answering peers |
-//! | [`facade`], [`released`] | `Cluster` and its startup; names from earlier releases |
+//! | [`facade`] | `Cluster` and its startup |
 
 mod disk;
 mod wire;
@@ -68,10 +68,8 @@ mod eviction;
 mod deferral;
 mod dispatch;
 mod facade;
-mod released;
 
 pub use authority::Authority;
-#[doc(hidden)]
 pub use deferral::MAX_DEFERRAL;
 pub use disk::MeasureDisk;
 pub use disk::policy::{Consumer, DiskUsage, Measurement};
@@ -98,14 +96,10 @@ pub use observer::Observer;
 pub use options::{ClusterOptions, Founding, NodeOptions};
 pub use outcome::{Committed, Pending, SubmitError};
 pub use presence::{MAX_USERS_PER_CALL, Silent};
-pub use released::{MeasureRoom, REPLICA_RULES, Room};
 pub use repair::{fetch_state, leaders_offer, spool_state, state_part};
-#[doc(hidden)]
 pub use roost_raft::history::{DIFFERENT_FOLLOWER, DIFFERENT_HISTORY};
-#[doc(hidden)]
 pub use roost_raft::jobs;
 pub use roost_raft::log_store::entry_payload;
-#[doc(hidden)]
 pub use roost_raft::snapshot;
 pub use roost_raft::timeline::Step;
 pub use roost_raft::{

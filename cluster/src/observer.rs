@@ -5,7 +5,8 @@ use std::sync::Arc;
 use roost_raft::NodeId;
 use roost_storage::Fault;
 use roost_storage::command::Effect;
-use roost_storage::model::{ConversationId, DeviceId, Members, UserId};
+use roost_storage::members::Members;
+use roost_storage::model::{ConversationId, DeviceId, UserId};
 use roost_storage::store::View;
 
 use crate::wire::{ClaimTime, Gap, LiveEvent, OnlineUser, TextRequest};

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roost_raft::NodeId;
-use roost_storage::limits::{MAX_DEVICES_PER_USER, MAX_ID_BYTES};
+use roost_storage::devices::MAX_DEVICES_PER_USER;
+use roost_storage::limits::MAX_ID_BYTES;
 use roost_storage::model::{ConversationId, UserId};
 use tokio::time::Instant;
 

@@ -98,7 +98,6 @@ pub fn fetch_state<'a>(
 ///
 /// # Errors
 /// What each peer said.
-#[doc(hidden)]
 pub fn spool_state<'a>(
     options: &'a ClusterOptions,
     peers: &'a BTreeMap<NodeId, String>,
@@ -116,7 +115,6 @@ pub fn spool_state<'a>(
 }
 
 /// Requests the leader's snapshot offer for a stopped node.
-#[doc(hidden)]
 pub fn leaders_offer<'a>(
     options: &'a ClusterOptions,
     peers: &'a BTreeMap<NodeId, String>,

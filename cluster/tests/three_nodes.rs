@@ -25,9 +25,13 @@ use std::time::Duration;
 use common::{NodeStorage, TestCluster, eventually, send, test_deadline, user};
 use roost_cluster::{ClaimTime, Cluster, NodeChange, NodeChangeError, SubmitError};
 use roost_launcher::free_address;
-use roost_storage::command::{Attempt, Command, Reply, Target};
+use roost_storage::command::{Attempt, Command, Reply};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::devices::DeviceKind;
 use roost_storage::limits::TARGET_BATCH_REFERENCES;
-use roost_storage::model::{ConversationKind, DeviceId, DeviceKind, Retention};
+use roost_storage::messages::Target;
+use roost_storage::model::DeviceId;
+use roost_storage::retention::Retention;
 use tokio::time::sleep;
 
 fn leader(nodes: &[&Cluster]) -> Option<usize> {

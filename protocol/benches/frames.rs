@@ -1,12 +1,11 @@
 //! Benchmarks of envelope encoding and decoding, in both formats.
 
+use bytes::BytesMut;
 use divan::counter::BytesCount;
 use divan::{Bencher, black_box};
-use roost_protocol::reply::{Page, Sent};
-use roost_protocol::request::SendMessage;
 use roost_protocol::{
-    Encoding, Item, ItemContent, Message, OkBody, Operation, OperationKind, Request, ServerFrame,
-    Target,
+    Encoding, Frame, Framing, Item, ItemContent, Message, QueuePage, Request, RequestKind,
+    Response, SendMessage, Sent, Target, build,
 };
 
 const ENCODINGS: [Encoding; 2] = [Encoding::MessagePack, Encoding::Json];
@@ -18,71 +17,71 @@ fn main() {
 }
 
 fn send() -> Request {
-    Request {
-        id: 4_711,
-        operation: Operation::Send(SendMessage {
-            target: Target::Conversation("g-0-1f4".into()),
-            client_id: "a1b2c3d4-1f-2e8".into(),
-            body: "x".repeat(200).into(),
-            content_type: None,
-            ttl_ms: None,
-        }),
-    }
+    Request::Send(build!(SendMessage {
+        target: Target::Conversation("g-0-1f4".into()),
+        client_id: "a1b2c3d4-1f-2e8".into(),
+        body: "x".repeat(200).into(),
+    }))
 }
 
-fn sent() -> ServerFrame {
-    let sent = Sent {
+fn request_bytes(encoding: Encoding, request: &Request) -> BytesMut {
+    let mut out = BytesMut::new();
+    encoding.write_request(4_711, request, false, &mut out);
+    out
+}
+
+fn sent() -> Frame {
+    let sent = build!(Sent {
         conversation: "g-0-1f4".into(),
         seq: 815,
         at_ms: 1_760_000_000_000,
         duplicate: false,
-        applied: 90_210,
-    };
-    ServerFrame::Reply { id: 4_711, ok: OkBody::Sent(sent) }
+        applied: 90_210
+    });
+    Frame::Outcome(4_711, Ok(Response::Sent(sent)))
 }
 
-fn page() -> ServerFrame {
+fn page() -> Frame {
     let item = |seq| {
-        let message = Message {
+        let message = build!(Message {
             seq,
             sender: "bench-1234".into(),
             at_ms: 1_760_000_000_000,
             body: "x".repeat(200).into(),
-            content_type: None,
-            client_id: "a1b2c3d4-1f-2e8".into(),
-            expires_at_ms: None,
-            more: None,
-        };
-        Item { seq, content: ItemContent::Message { conversation: "g-0-1f4".into(), message } }
+            client_id: "a1b2c3d4-1f-2e8".into()
+        });
+        build!(Item {
+            seq,
+            content: ItemContent::Message { conversation: "g-0-1f4".into(), message }
+        })
     };
-    let page = Page {
+    let page = build!(QueuePage {
         items: (1..=PAGE).map(item).collect(),
         head: 1,
         tail: PAGE,
         more: false,
-        applied: 90_210,
-        mark: None,
-    };
-    ServerFrame::Reply { id: 4_711, ok: OkBody::Page(page) }
+        applied: 90_210
+    });
+    Frame::Outcome(4_711, Ok(Response::QueuePage(page)))
 }
 
 /// A send, as a client writes it.
 #[divan::bench(args = ENCODINGS)]
 fn encode_send(bencher: Bencher<'_, '_>, encoding: Encoding) {
     let request = send();
-    let bytes = encoding.request_bytes(&request).len();
+    let bytes = request_bytes(encoding, &request).len();
     bencher
         .counter(BytesCount::new(bytes))
-        .bench_local(|| encoding.request_bytes(black_box(&request)));
+        .bench_local(|| request_bytes(encoding, black_box(&request)));
 }
 
 /// A send, as a node reads it.
 #[divan::bench(args = ENCODINGS)]
 fn decode_send(bencher: Bencher<'_, '_>, encoding: Encoding) {
-    let bytes = encoding.request_bytes(&send());
+    let bytes = request_bytes(encoding, &send());
     bencher
         .counter(BytesCount::new(bytes.len()))
-        .bench_local(|| encoding.decode_request(black_box(&bytes)).expect("a sound request"));
+        .bench_local(|| encoding.read_request(black_box(&bytes)).expect("a sound request"));
 }
 
 /// A send's reply, as a node writes it.
@@ -94,7 +93,7 @@ fn encode_sent(bencher: Bencher<'_, '_>, encoding: Encoding) {
 /// A send's reply, as a client reads it.
 #[divan::bench(args = ENCODINGS)]
 fn decode_sent(bencher: Bencher<'_, '_>, encoding: Encoding) {
-    decode(bencher, encoding, &sent(), OperationKind::Send);
+    decode(bencher, encoding, &sent(), RequestKind::Send);
 }
 
 /// A page of 50 items, as a node writes it.
@@ -106,18 +105,20 @@ fn encode_page(bencher: Bencher<'_, '_>, encoding: Encoding) {
 /// A page of 50 items, as a client reads it.
 #[divan::bench(args = ENCODINGS)]
 fn decode_page(bencher: Bencher<'_, '_>, encoding: Encoding) {
-    decode(bencher, encoding, &page(), OperationKind::Pull);
+    decode(bencher, encoding, &page(), RequestKind::Pull);
 }
 
-fn encode(bencher: Bencher<'_, '_>, encoding: Encoding, frame: &ServerFrame) {
-    let bytes = encoding.server_bytes(frame).len();
-    bencher.counter(BytesCount::new(bytes)).bench_local(|| encoding.server_bytes(black_box(frame)));
+fn encode(bencher: Bencher<'_, '_>, encoding: Encoding, frame: &Frame) {
+    let bytes = Framing::Bare(encoding).write_frame(frame).len();
+    bencher
+        .counter(BytesCount::new(bytes))
+        .bench_local(|| Framing::Bare(encoding).write_frame(black_box(frame)));
 }
 
-fn decode(bencher: Bencher<'_, '_>, encoding: Encoding, frame: &ServerFrame, kind: OperationKind) {
-    let bytes = encoding.server_bytes(frame);
+fn decode(bencher: Bencher<'_, '_>, encoding: Encoding, frame: &Frame, kind: RequestKind) {
+    let bytes = Framing::Bare(encoding).write_frame(frame);
     bencher.counter(BytesCount::new(bytes.len())).bench_local(|| {
-        let frame = encoding.decode_server(black_box(&bytes), &|_| Some(kind));
+        let frame = encoding.read_frame(black_box(&bytes), &|_| Some(kind));
         frame.expect("a sound envelope").expect("a known request")
     });
 }

@@ -9,8 +9,7 @@
 //! socket, no clock, no session. What a request *means* is the server's; how a connection is kept
 //! is the client's. `docs/protocol.md` describes the protocol in full.
 //!
-//! Start with [`current`], which has the types and the table of [`operations!`]. The other types here are those of earlier
-//! releases; they keep working, and gain nothing.
+//! Start with the table of [`operations!`]. Structs may gain fields, so other crates create them with [`build!`].
 
 mod wire;
 pub mod current;
@@ -19,13 +18,12 @@ pub mod websocket;
 mod codec;
 #[cfg(feature = "schema")]
 pub mod schema;
-mod released;
 
 pub use compact_str::{CompactString, format_compact};
 
 pub use self::codec::{DecodeError, Encoding, FrameError, Framing};
-pub use self::current::{CloseCode, ErrorBody, ErrorCode};
-pub use self::released::*;
+pub use self::current::*;
+pub use self::wire::{limits, size};
 
 /// The ALPN protocol name on QUIC.
 pub const ALPN: &[u8] = b"roost/1";

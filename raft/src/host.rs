@@ -74,9 +74,6 @@ pub async fn run_blocking<T: Send + 'static>(
     Ok(*done.downcast().expect("it is what the work gave"))
 }
 
-/// A compatibility alias of [`run_blocking`].
-pub use self::run_blocking as apart;
-
 type AnyResult = Box<dyn Any + Send>;
 
 /// Not generic, so that the task machinery is compiled only once.

@@ -30,7 +30,6 @@ pub mod history;
 pub mod log_store;
 pub mod state_machine;
 pub mod host;
-#[doc(hidden)]
 pub mod jobs;
 pub mod timeline;
 pub mod timing;
@@ -38,7 +37,6 @@ pub mod timing;
 pub mod wire;
 
 mod pacing;
-mod released;
 mod precedence;
 mod purge;
 
@@ -46,7 +44,6 @@ pub mod network;
 pub mod snapshot;
 
 mod applier;
-#[doc(hidden)]
 pub mod prefetch;
 pub mod checkpoints;
 mod stopper;
@@ -57,7 +54,6 @@ pub mod recovery;
 mod replay;
 
 pub use network::{PeerTransport, TransportError};
-pub use released::{Patience, WaitBackoff};
 pub use replay::{entry_time_ms, replay, replay_up_to};
 pub use replica::{
     LOG_KEEP_ENTRIES, ProposeError, Proposed, Replica, ReplicaOptions, ReplicaStatus, Role,

@@ -102,7 +102,6 @@ pub fn restored(
 ///
 /// # Errors
 /// The record of them is corrupt.
-#[doc(hidden)]
 pub fn members_of(store: &Store) -> io::Result<BTreeMap<NodeId, MemberNode>> {
     let stored = membership_of(&store.applied_state())?;
     Ok(stored.membership().nodes().map(|(id, node)| (*id, node.clone())).collect())
@@ -119,7 +118,6 @@ fn voted_term(log: &Log) -> io::Result<u64> {
 ///
 /// # Errors
 /// A read failed.
-#[doc(hidden)]
 pub fn newest_metadata(log: &Log, store: &Store, key: &MetadataKey) -> io::Result<Option<Bytes>> {
     let mut newest = store.view(|view| view.metadata(key))?;
     let mut next = store.applied_state().applied.map_or(0, |applied| applied.index + 1);
@@ -147,7 +145,6 @@ pub fn newest_metadata(log: &Log, store: &Store, key: &MetadataKey) -> io::Resul
 ///
 /// # Errors
 /// Log and store contradict each other, or cannot be read or written. Earlier steps stay done.
-#[doc(hidden)]
 pub fn drain_log(log: &Log, store: &Store) -> io::Result<()> {
     const STEP_BYTES: usize = 4 * 1024 * 1024;
     crate::history::check_start(log, store).map_err(io::Error::other)?;

@@ -24,7 +24,6 @@ pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<bool, Fau
 ///
 /// # Errors
 /// Those of [`replay`].
-#[doc(hidden)]
 pub fn replay_up_to(
     store: &Store,
     part: impl Read,
@@ -57,7 +56,6 @@ pub fn replay_up_to(
 ///
 /// # Errors
 /// The entry is invalid.
-#[doc(hidden)]
 pub fn entry_time_ms(stored: &LogEntry) -> Result<Option<u64>, Fault> {
     stamp_of(&decoded(stored)?)
 }

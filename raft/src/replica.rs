@@ -268,7 +268,6 @@ impl Replica {
     }
 
     /// Its log.
-    #[doc(hidden)]
     pub fn log(&self) -> &Log {
         &self.log
     }

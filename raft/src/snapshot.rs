@@ -21,9 +21,7 @@ use parking_lot::Mutex;
 use roost_storage::fs::Disk;
 use roost_storage::store::{AppliedState, Store};
 
-#[doc(hidden)]
 pub use self::offer::Offer;
-#[doc(hidden)]
 pub use self::outgoing::{Outgoing, Progress, Recipient, Transfer};
 pub use self::receive::ReceivedFile;
 pub(crate) use self::receive::{ReceiveError, SnapshotReceiver};

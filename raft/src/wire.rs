@@ -85,7 +85,6 @@ pub enum Reply {
 
 /// A follower's answer to an append.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum AppendReply {
     /// All entries are durable.
     Success,

@@ -1,6 +1,6 @@
 //! Extracts a message's searchable text.
 
-use roost_storage::model::Message;
+use roost_storage::messages::Message;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::manifest::FORMAT_VERSION;

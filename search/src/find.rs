@@ -7,7 +7,8 @@ use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use roost_storage::Fault;
-use roost_storage::model::{ConversationId, Message, UserId};
+use roost_storage::messages::Message;
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Store, View};
 
 use crate::candidates::{Candidates, Conditions};
@@ -48,7 +49,6 @@ impl FromStr for Position {
 }
 
 /// A search for one page.
-#[non_exhaustive]
 pub struct Request {
     /// The terms to match.
     pub query: Query,
@@ -78,7 +78,6 @@ impl Request {
 
 /// A message that matches.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Hit {
     /// Its conversation.
     pub conversation: ConversationId,

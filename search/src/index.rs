@@ -42,7 +42,6 @@ pub enum Space {
 
 /// An index, for operators.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Status {
     /// Its lifecycle state.
     pub state: State,
@@ -151,7 +150,6 @@ impl Index {
     }
 
     /// Whether a search that begins now may miss a change that is no longer recent.
-    #[doc(hidden)]
     pub fn is_outdated(&self) -> bool {
         self.journal.covered().1 > RECENT
     }
@@ -175,7 +173,6 @@ impl Index {
     }
 
     /// Requests an immediate purge. Returns whether all text deleted before the first call is gone from the files.
-    #[doc(hidden)]
     pub fn purge(&self, is_first: bool) -> bool {
         // In this order: the indexer publishes deletions before it reports their changes as done.
         let (waiting, published) = (self.journal.stale_since(), self.published());

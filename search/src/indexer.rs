@@ -28,7 +28,6 @@ const SMALL_BUILD_DOCUMENTS: u64 = 50_000;
 
 /// How an index is maintained. Only tests change these.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Options {
     /// See [`PURGE_AFTER`].
     pub purge_after: Duration,

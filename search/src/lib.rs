@@ -58,7 +58,6 @@ pub use self::worker::Worker;
 
 /// Why the index could not be read or updated.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The store has stopped.
     #[error(transparent)]

@@ -70,7 +70,6 @@ fn fold(character: char) -> String {
 
 /// A name prefix from user input.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct NamePrefix {
     spellings: BTreeSet<String>,
 }

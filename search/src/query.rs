@@ -16,7 +16,6 @@ const MIN_JOINED_PREFIX: usize = 4;
 
 /// Why a query is refused. The messages never quote it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum QueryError {
     /// It has nothing that is indexed.
     #[error("`text` has no letter, digit or emoji")]

@@ -7,7 +7,9 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::time::Instant;
 
-use roost_storage::model::{ConversationId, ConversationRecord, Message};
+use roost_storage::conversations::ConversationRecord;
+use roost_storage::messages::Message;
+use roost_storage::model::ConversationId;
 use roost_storage::store::Store;
 
 use crate::Error;

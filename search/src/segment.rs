@@ -10,7 +10,8 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::Instant;
 
-use roost_storage::model::{ConversationId, Message};
+use roost_storage::messages::Message;
+use roost_storage::model::ConversationId;
 use tantivy::columnar::{ColumnValues, StrColumn};
 use tantivy::directory::{OwnedBytes, RamDirectory};
 use tantivy::fastfield::{AliveBitSet, write_alive_bitset};

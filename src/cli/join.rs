@@ -65,7 +65,7 @@ impl Join {
         let settings = self.node.settings()?;
         let data = settings.data.clone().unwrap_or_else(|| DEFAULT_DATA.into());
         let keys = settings.keys.clone().unwrap_or_else(|| data.join("keys"));
-        self.node.extra()?.check_encryption(&data, &keys)?;
+        roost_config::check_encryption(settings.require_encryption, &data, &keys)?;
         let has_timing = settings.peer_latency.is_some() || settings.avoid_leading.is_some();
         let previous_join = Joined::read(&data)?;
         if previous_join.is_none() || !has_keys(&keys) {

@@ -14,7 +14,7 @@ use clap::builder::BoolishValueParser;
 use futures_util::future::join_all;
 use roost_cluster::host;
 use roost_cluster::recovery::Survey;
-use roost_config::{ExtraSettings, path_parser};
+use roost_config::{Settings, check_encryption, path_parser};
 use roost_node::Survivor;
 use roost_tools::output::{announce as say, number, time};
 use roost_tools::target::Folders;
@@ -72,9 +72,9 @@ impl Recover {
     /// Explains the recovery, asks for confirmation, and performs it.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let data = self.folders.data()?;
-        let mut extra = ExtraSettings::default();
-        extra.require_encryption = self.require_encryption;
-        extra.merged(None, Some(&data))?.check_encryption(&data, &self.folders.keys_folder()?)?;
+        let file = Settings { data: Some(data.clone()), ..Settings::default() }.merged(None)?;
+        let required = self.require_encryption.or(file.require_encryption);
+        check_encryption(required, &data, &self.folders.keys_folder()?)?;
         let request = Request::make(&data).await?;
         let verifies = self.backups.is_some() || Survivor::is_suspect(&data);
         let mut node = Survivor::open(&data, verifies).await?;

@@ -10,7 +10,7 @@ mod operations;
 use std::collections::BTreeSet;
 
 use clap::{Arg, ArgAction, Args as _, Command, CommandFactory as _};
-use roost_config::{ExtraSettings, Settings};
+use roost_config::Settings;
 use roost_protocol::ErrorCode;
 use roost_reference::{check, code_block, code_list, prose, sentence, table};
 use roost_tools::exit;
@@ -209,7 +209,7 @@ fn section(name: &str, command: &Command, common: &[[String; 4]]) -> Vec<String>
 
 /// A command that has only the settings.
 fn settings() -> Command {
-    let mut command = ExtraSettings::augment_args(Settings::augment_args(Command::new("roost")));
+    let mut command = Settings::augment_args(Command::new("roost"));
     command.build();
     command
 }

@@ -18,7 +18,7 @@ use roost_config::{NodeConfig, path_parser};
 use roost_node::{
     IDENTITY_FILE, Later, Restored, check_empty, fetch_restored_files, restore_messages,
 };
-use roost_storage::model::FileId;
+use roost_storage::files::FileId;
 use roost_tools::folder::NODE_FILE;
 use roost_tools::output::{note, number, say, time};
 

@@ -11,8 +11,7 @@ use clap::{Args, CommandFactory as _};
 use roost_cluster::host;
 use roost_config::disk::{DiskFull, DiskLimits, is_full_disk};
 use roost_config::{
-    ExtraSettings, LogFormat, NodeConfig, PlainHttp, Settings, open_files, path_parser,
-    unknown_parts, variables,
+    LogFormat, NodeConfig, PlainHttp, Settings, open_files, path_parser, unknown_parts, variables,
 };
 use roost_edge::{EdgeOptions, Supervisor};
 use roost_node::{self as node, MetDamage, Node, Phase, Renumbered, is_repair_due};
@@ -78,8 +77,6 @@ pub(crate) struct Serve {
     check: bool,
     #[command(flatten)]
     settings: Settings,
-    #[command(flatten)]
-    extra: ExtraSettings,
     /// Stop when stdin closes; `roost dev` uses this so that its nodes do not outlive it
     #[arg(long, hide = true)]
     stop_on_stdin_eof: bool,
@@ -99,23 +96,18 @@ impl Serve {
     /// Loads the node's configuration.
     pub(super) fn load(&self) -> anyhow::Result<NodeConfig> {
         let config = self.settings.clone().load(self.config.as_deref())?;
-        self.extra()?.check_encryption(&config.data, &config.keys_folder())?;
+        config.check_encryption()?;
         Ok(config)
-    }
-
-    pub(super) fn extra(&self) -> anyhow::Result<ExtraSettings> {
-        Ok(self.extra.clone().merged(self.config.as_deref(), self.settings.data.as_deref())?)
     }
 
     /// Runs the node until a signal stops it or it fails.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let mut config = self.load()?;
-        let extra = self.extra()?;
         check::connection_limit(&config)?;
-        check::metrics_port(&config, &extra)?;
+        check::metrics_port(&config)?;
         if self.check {
-            check::check(&config, &extra)?;
-            roost_tools::upgrade::changes::show_for_node(&config, &extra).await;
+            check::check(&config)?;
+            roost_tools::upgrade::changes::show_for_node(&config).await;
             return Ok(());
         }
         let node_id = Arc::new(AtomicU64::new(config.node_id));
@@ -143,26 +135,25 @@ impl Serve {
                 }
             }
             let started = Instant::now();
-            let failure =
-                match run_node(&config, &extra, self.stop_on_stdin_eof, stop.as_mut()).await {
-                    Ok(End::Requested) => return Ok(()),
-                    Ok(End::Paused) => continue,
-                    _ if request::is_made(&config.data) => continue,
-                    // The next start repairs it from a peer.
-                    Ok(End::Fault(_)) if is_repair_due(&config.data) => continue,
-                    Ok(End::Fault(reason)) => anyhow!("the node stopped: {reason}"),
-                    Err(damage) if damage.is::<MetDamage>() => {
-                        tracing::error!("{damage:#}");
-                        continue;
-                    }
-                    Err(renumbered) if renumbered.is::<Renumbered>() => {
-                        tracing::warn!("{renumbered}");
-                        config = self.load()?;
-                        node_id.store(config.node_id, Ordering::Relaxed);
-                        continue;
-                    }
-                    Err(failure) => failure,
-                };
+            let failure = match run_node(&config, self.stop_on_stdin_eof, stop.as_mut()).await {
+                Ok(End::Requested) => return Ok(()),
+                Ok(End::Paused) => continue,
+                _ if request::is_made(&config.data) => continue,
+                // The next start repairs it from a peer.
+                Ok(End::Fault(_)) if is_repair_due(&config.data) => continue,
+                Ok(End::Fault(reason)) => anyhow!("the node stopped: {reason}"),
+                Err(damage) if damage.is::<MetDamage>() => {
+                    tracing::error!("{damage:#}");
+                    continue;
+                }
+                Err(renumbered) if renumbered.is::<Renumbered>() => {
+                    tracing::warn!("{renumbered}");
+                    config = self.load()?;
+                    node_id.store(config.node_id, Ordering::Relaxed);
+                    continue;
+                }
+                Err(failure) => failure,
+            };
             if !is_full_disk(&failure) && !full_disk::is_exhausted(&limits) {
                 // Another node's directory is not this one's to describe.
                 if config.data.join(NODE_FILE).exists() && !request::is_in_use(&config.data) {
@@ -210,7 +201,6 @@ async fn answer(phase: Phase, config: &NodeConfig) {
 /// Runs the node once. Afterwards, this process can open its store again.
 async fn run_node(
     config: &NodeConfig,
-    extra: &ExtraSettings,
     supervised: bool,
     mut stop: Pin<&mut impl Future<Output = ()>>,
 ) -> anyhow::Result<End> {
@@ -224,9 +214,8 @@ async fn run_node(
     // Recovery may be slow, and is safe to interrupt.
     let mut edge = EdgeOptions::from(config);
     edge.supervisor = supervised.then(supervisor);
-    edge.raises_default_limits = extra.raise_default_limits == Some(true);
     let node = tokio::select! {
-        node = Node::start_with_extra(config, keys, edge, extra.clone()) => node?,
+        node = Node::start(config, keys, edge) => node?,
         () = request::granted(&config.data, async || !is_repair_due(&config.data)) => return Ok(End::Paused),
         () = &mut stop => return Ok(End::Requested),
     };
@@ -325,7 +314,7 @@ async fn is_ready(node: &Node) -> bool {
 /// Sends log lines to stderr; the settings have checked the filter.
 fn start_logging(config: &NodeConfig, node: Arc<AtomicU64>) {
     let log = tracing_subscriber::fmt()
-        .with_env_filter(EnvFilter::new(roost_config::with_crate_names(&config.log)))
+        .with_env_filter(EnvFilter::new(&config.log))
         .with_writer(std::io::stderr);
     match config.log_format {
         LogFormat::Text if is_journal() => {

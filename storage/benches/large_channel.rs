@@ -15,12 +15,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use roost_storage::codec;
-use roost_storage::command::{Actor, Attempt, Batch, Command, Reply, Target};
+use roost_storage::command::{Actor, Attempt, Batch, Command, Reply};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::engine::{self, EngineKind};
 use roost_storage::fs::real::RealDisk;
-use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, MEMBERS_PER_STEP, STREAM_MEMBERS};
-use roost_storage::model::{ConversationId, ConversationKind, LogPosition, Retention, UserId};
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::messages::Target;
+use roost_storage::model::{ConversationId, LogPosition, UserId};
+use roost_storage::retention::Retention;
 use roost_storage::store::{Payload, Store, StoreOptions};
+use roost_storage::streams::{MEMBERS_PER_STEP, STREAM_MEMBERS};
 use roost_storage::version;
 
 /// Items of the backlog, and the conversations that they come from in turn.

@@ -9,10 +9,13 @@ use std::sync::Arc;
 use divan::counter::ItemsCount;
 use divan::{Bencher, black_box};
 use roost_storage::codec;
-use roost_storage::command::{Attempt, Batch, Command, Target};
+use roost_storage::command::{Attempt, Batch, Command};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::real::RealDisk;
-use roost_storage::model::{ConversationKind, LogPosition, Retention, UserId};
+use roost_storage::messages::Target;
+use roost_storage::model::{LogPosition, UserId};
+use roost_storage::retention::Retention;
 use roost_storage::store::{NEWEST_VERSION, Payload, Store, StoreOptions};
 use tempfile::TempDir;
 

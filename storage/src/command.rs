@@ -20,4 +20,3 @@ pub use self::outcome::{Effect, Outcome, Rejection, Reply};
 pub use self::parts::{Actor, Attempt, Fingerprint};
 pub(crate) use self::parts::{copied, maybe_copied};
 pub use self::table::Command;
-pub use crate::released::command::*;

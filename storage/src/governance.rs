@@ -26,7 +26,6 @@ pub const MAX_SLOW_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// What a conversation can allow to some of its members. The order is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Permission {
     Write,
     Add,
@@ -61,7 +60,6 @@ impl Permission {
 
 /// Who has a [`Permission`]. A backend always has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Allowed {
     Members,
     Admins,
@@ -70,7 +68,6 @@ pub enum Allowed {
 
 /// The permissions beyond a conversation's [`Terms`], which they override. In a change, unset ones stay.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Controls {
     allowed: [Option<Allowed>; Permission::ALL.len()],
     /// The minimum time between two messages of a member, in milliseconds. 0 turns slow mode off.
@@ -107,7 +104,6 @@ impl Controls {
 
 /// A change of a conversation's controls and labels. An empty label removes one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Governance {
     pub controls: Controls,
     /// The label for members who have none of their own.

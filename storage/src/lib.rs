@@ -15,7 +15,7 @@
 //! 7. [`store`]: the hot tier, `apply`, queries, checkpoints, snapshots.
 //!
 //! Each feature has one module with its types, limits, keys, handlers and queries; [`reports`] is a small example. [`legacy`] holds
-//! what only old versions reach, and `released` the former public paths.
+//! what only old versions reach.
 
 mod catalogue;
 pub mod limits;
@@ -53,10 +53,7 @@ pub mod streams;
 pub mod imports;
 pub mod legacy;
 
-mod released;
-
 pub use catalogue::version;
-pub use released::{access, eviction, feed, note};
 pub use roost_storage_base::{
     Fault, Gather, activity, background, engine, fs, log, parts, planted, timings,
 };

@@ -9,7 +9,6 @@ pub use roost_storage_base::model::LogPosition;
 use serde::{Deserialize, Serialize};
 
 pub use self::id::{ClientId, ConversationId, DeviceId, InvalidId, SettingId, UserId, WebhookId};
-pub use crate::released::model::*;
 
 /// One Raft group with its own log, state and queues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use reqwest::Client;
-use roost_protocol::current::RequestKind as Kind;
+use roost_protocol::RequestKind as Kind;
 use serde_json::{Value, json};
 
 use crate::attachments::try_upload;

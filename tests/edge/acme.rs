@@ -16,7 +16,7 @@ use crate::support::{DEADLINE, TestNode, eventually};
 const DOMAIN: &str = "chat.example.test";
 const EXPIRY: &str = "roost_certificate_expiry_timestamp_seconds{source=\"acme\"}";
 
-fn acme_options(authority: &Authority) -> impl FnOnce(&mut roost::edge::EdgeOptions) {
+fn acme_options(authority: &Authority) -> impl FnOnce(&mut roost_edge::EdgeOptions) {
     let directory = authority.directory();
     move |edge| (edge.acme_domains, edge.acme_directory) = (vec![DOMAIN.to_owned()], directory)
 }

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use quinn::ConnectionError;
-use roost_protocol::Operation;
 use roost_protocol::limits::MAX_BODY_BYTES;
-use roost_protocol::request::Ping;
+use roost_protocol::{Ping, Request};
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 use tokio_tungstenite::tungstenite::Message;
@@ -131,7 +130,7 @@ async fn quic_clients_over_the_limits_are_rejected_early() {
         other => panic!("{other:?}"),
     }
     let mut second = Client::on(second).await;
-    second.request(1, Operation::Ping(Ping {})).await;
+    second.request(1, Request::Ping(Ping::default())).await;
     assert_eq!(second.end().await, ("overloaded".to_owned(), 4005));
     first.ping(2).await;
     drop(first);
@@ -140,7 +139,7 @@ async fn quic_clients_over_the_limits_are_rejected_early() {
         assert!(Instant::now() < deadline, "the place is not given back");
         let Ok(connection) = node.connecting(&endpoint).await else { continue };
         let mut next = Client::on(connection).await;
-        next.request(1, Operation::Ping(Ping {})).await;
+        next.request(1, Request::Ping(Ping::default())).await;
         if next.is_answered().await {
             break;
         }

@@ -3,7 +3,8 @@
 use axum::routing::post;
 use axum::{Json, Router};
 use futures_util::future::{join_all, select};
-use roost_storage::command::{Attempt, Command, Target};
+use roost_storage::command::{Attempt, Command};
+use roost_storage::messages::Target;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::time::Instant;

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use roost::auth::Auth;
-use roost::edge::{EdgeOptions, Hub};
-use roost_protocol::current::RequestKind as Kind;
+use roost_config::auth::Auth;
+use roost_edge::{EdgeOptions, Hub};
+use roost_protocol::RequestKind as Kind;
 use roost_service::limits::READS_PER_USER;
 use roost_service::{Requester, Service};
 use roost_storage::command::Command;

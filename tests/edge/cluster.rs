@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::mpsc;
 
 use futures_util::future::join_all;
-use roost::edge::EdgeOptions;
-use roost::keys::ClusterKeys;
+use roost_config::keys::ClusterKeys;
+use roost_edge::EdgeOptions;
 use roost_launcher::{Load, peer_listen, take_turn};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;

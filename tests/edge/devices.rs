@@ -1,7 +1,7 @@
 //! The per-user device limit.
 
 use roost_storage::command::Command;
-use roost_storage::limits::MAX_DEVICES_PER_USER;
+use roost_storage::devices::MAX_DEVICES_PER_USER;
 use serde_json::json;
 use tokio::time::Instant;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use roost::edge::EdgeOptions;
-use roost::keys::ClusterKeys;
+use roost_config::keys::ClusterKeys;
+use roost_edge::EdgeOptions;
 use roost_launcher::{Load, take_turn};
 use serde_json::json;
 use tempfile::TempDir;

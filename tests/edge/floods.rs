@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use reqwest::Client;
-use roost_protocol::current::RequestKind as Kind;
+use roost_protocol::RequestKind as Kind;
 use roost_protocol::limits::{
     MAX_BODY_BYTES, MAX_DATA_BYTES, MAX_GREETING_BYTES, MAX_NAME_BYTES, MAX_PAGE, MAX_PROFILES,
     MAX_REASON_BYTES, MAX_SIGNAL_BYTES, MAX_USERS_PER_REQUEST,

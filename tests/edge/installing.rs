@@ -7,9 +7,9 @@ use std::thread;
 use std::time::Instant;
 
 use axum::body::Bytes;
-use roost::auth::Auth;
-use roost::edge::{EdgeOptions, Hub, LocalEdge};
 use roost_cluster::Observer as _;
+use roost_config::auth::Auth;
+use roost_edge::{EdgeOptions, Hub, LocalEdge};
 use roost_protocol::Encoding;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{Receiver, Sender, channel};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
 use roost_storage::command::Command;
-use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::MetadataKey;
 use serde_json::{Value, json};
@@ -118,7 +118,7 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
     let commands = reachable.iter().flat_map(|name| {
         let (user, device) = (UserId::new(name).unwrap(), "phone".parse().unwrap());
         let about = MetadataKey::Device(user.clone(), "phone".parse().unwrap());
-        let kind = roost_storage::model::DeviceKind::App;
+        let kind = roost_storage::devices::DeviceKind::App;
         let value = Some(json!({ "token": name }).to_string().into());
         // A `Note` command sets or removes the metadata record with the key `about`.
         [Command::RegisterDevice { user, device, kind }, Command::Note { about, value }]

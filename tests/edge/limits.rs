@@ -10,11 +10,10 @@ use roost_protocol::limits::{
     MAX_ID_BYTES, MAX_MENTIONS, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PROFILES,
     MAX_PUSH_TOKEN_BYTES, MAX_TOKEN_BYTES, MAX_USERS_PER_REQUEST,
 };
-use roost_protocol::request::QueryProfiles;
-use roost_protocol::{OkBody, Operation, OperationKind, ServerFrame};
+use roost_protocol::{Frame, QueryProfiles, Request, RequestKind, Response, build};
 use roost_service::limits::{MAX_FILTER_REASON_BYTES, PROFILES_THAT_FIT};
-use roost_storage::limits::{MAX_URL_BYTES, MAX_WEBHOOK_KINDS};
 use roost_storage::store::NEWEST_VERSION;
+use roost_storage::webhooks::{MAX_URL_BYTES, MAX_WEBHOOK_KINDS};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -71,11 +70,11 @@ async fn a_profile_at_every_limit_is_stored_and_read_on_every_transport() {
 
     let mut bob = quic::Client::connected(&node, "bob").await;
     let request = serde_json::from_value(profile()).unwrap();
-    bob.request(2, Operation::SetProfile(request)).await;
-    assert!(matches!(bob.next(OperationKind::SetProfile).await, Some(ServerFrame::Reply { .. })));
-    bob.request(3, Operation::Profiles(QueryProfiles { users: vec!["bob".into()] })).await;
-    let read = bob.next(OperationKind::Profiles).await;
-    let Some(ServerFrame::Reply { ok: OkBody::Profiles(read), .. }) = read else { panic!() };
+    bob.request(2, Request::SetProfile(request)).await;
+    assert!(matches!(bob.next(RequestKind::SetProfile).await, Some(Frame::Outcome(_, Ok(_)))));
+    bob.request(3, Request::Profiles(build!(QueryProfiles { users: vec!["bob".into()] }))).await;
+    let read = bob.next(RequestKind::Profiles).await;
+    let Some(Frame::Outcome(_, Ok(Response::Profiles(read)))) = read else { panic!() };
     assert_eq!(json!(read)["bob"], profile());
 
     let users: Vec<String> = (0..MAX_PROFILES / 2).map(|number| format!("u{number}")).collect();

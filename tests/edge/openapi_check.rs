@@ -179,6 +179,6 @@ fn the_schemas_describe_the_protocols_golden_vectors() {
         schema.as_object_mut().unwrap().remove("additionalProperties");
         assert_eq!(find_mismatch(&api, &schema, value), None, "{name}");
     }
-    let all = roost_protocol::current::RequestKind::ALL.iter().map(|kind| kind.as_str().to_owned());
+    let all = roost_protocol::RequestKind::ALL.iter().map(|kind| kind.as_str().to_owned());
     assert_eq!(requested, all.collect());
 }

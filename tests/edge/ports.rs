@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost::edge::EdgeOptions;
-use roost::node::Node;
+use roost_edge::EdgeOptions;
+use roost_node::Node;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
@@ -21,7 +21,7 @@ async fn a_failed_bind_releases_the_data_folder() {
     config.listen = address;
     // The store of the node that has just stopped may be locked for a moment more.
     eventually("a start fails at the port", async || {
-        let failed = Node::start_with(&config, keys.clone(), EdgeOptions::from(&config)).await;
+        let failed = Node::start(&config, keys.clone(), EdgeOptions::from(&config)).await;
         format!("{:#}", failed.err().expect("the port is taken")).contains(&address.to_string())
     })
     .await;
@@ -46,7 +46,7 @@ async fn a_restart_waits_for_a_request_that_still_holds_the_old_store() {
     drop(held);
     stopped.await.unwrap();
     assert_eq!(store.strong_count(), 0);
-    let node = Node::start_with(&config, test.keys.clone(), EdgeOptions::from(&config)).await;
+    let node = Node::start(&config, test.keys.clone(), EdgeOptions::from(&config)).await;
     node.unwrap().shutdown().await;
 }
 
@@ -58,7 +58,7 @@ async fn a_restart_waits_until_closed_connections_have_released_the_port() {
         (test.address(), tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap());
     let endpoint = TestNode::endpoint(&test.keys);
     let _connecting =
-        endpoint.connect(relay.local_addr().unwrap(), roost::keys::CLUSTER_NAME).unwrap();
+        endpoint.connect(relay.local_addr().unwrap(), roost_config::keys::CLUSTER_NAME).unwrap();
     let mut packet = [0; 2_048];
     while let (len, from) = relay.recv_from(&mut packet).await.unwrap()
         && from != address
@@ -76,7 +76,7 @@ async fn an_abandoned_handshake_does_not_hold_the_port_until_the_idle_timeout() 
         (test.address(), tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap());
     let endpoint = TestNode::endpoint(&test.keys);
     let connecting =
-        endpoint.connect(relay.local_addr().unwrap(), roost::keys::CLUSTER_NAME).unwrap();
+        endpoint.connect(relay.local_addr().unwrap(), roost_config::keys::CLUSTER_NAME).unwrap();
     // The client's hello is lost, as while a node is down. Only its last packet, the close, arrives.
     let mut packet = [0; 2_048];
     let mut len = relay.recv(&mut packet).await.unwrap();
@@ -87,7 +87,7 @@ async fn an_abandoned_handshake_does_not_hold_the_port_until_the_idle_timeout() 
     }
     relay.send_to(&packet[..len], address).await.unwrap();
     // The node accepts in order, so it has seen that packet once this handshake completes.
-    endpoint.connect(address, roost::keys::CLUSTER_NAME).unwrap().await.unwrap();
+    endpoint.connect(address, roost_config::keys::CLUSTER_NAME).unwrap().await.unwrap();
 
     let stopped = timeout(Duration::from_secs(30), test.node.shutdown_for_restart()).await;
     stopped.expect("the port is still held");
@@ -105,7 +105,7 @@ async fn a_start_waits_for_the_engine_that_a_stopped_node_is_still_closing() {
         std::thread::sleep(Duration::from_secs(1));
         drop(held);
     });
-    Node::start(&config, keys).await.unwrap().shutdown().await;
+    Node::start(&config, keys, EdgeOptions::from(&config)).await.unwrap().shutdown().await;
     closing.join().unwrap();
 }
 

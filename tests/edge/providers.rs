@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::routing::get;
-use roost::auth::{Grant, Rights, SigningKey};
-use roost::keys::ClusterKeys;
+use roost_config::auth::{Grant, Rights, SigningKey};
+use roost_config::keys::ClusterKeys;
 use roost_storage::model::UserId;
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -58,7 +58,7 @@ async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten_also_after_a
     provider.abort();
     drop(provider.await);
     let (data, keys) = node.close().await;
-    let same = |edge: &mut roost::edge::EdgeOptions| edge.token_jwks = vec![url];
+    let same = |edge: &mut roost_edge::EdgeOptions| edge.token_jwks = vec![url];
     let node = TestNode::start_on(data, keys, free_address(), [].into(), same).await;
     let is_accepted = async |key: &SigningKey| {
         let token = key.mint(&grant).unwrap();

@@ -8,10 +8,9 @@ use futures_util::FutureExt as _;
 use quinn::{Connection, ConnectionError, RecvStream, SendStream};
 use roost_protocol::frame::FrameDecoder;
 use roost_protocol::limits::MAX_FRAME_BYTES;
-use roost_protocol::request::{Connect, Ping, SendMessage};
 use roost_protocol::{
-    Device, DeviceKind, Encoding, OkBody, Operation, OperationKind, Push, Request, ServerFrame,
-    Target,
+    Connect, Device, DeviceKind, Encoding, Frame, Ping, Push, Request, RequestKind, Response,
+    SendMessage, Target, build,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -45,17 +44,13 @@ impl Client {
     /// Authenticates as this user.
     pub(crate) async fn connect(&mut self, node: &TestNode, user: &str) {
         let client = self;
-        let connect = Operation::Connect(Connect {
+        let connect = Request::Connect(build!(Connect {
             token: node.token(user).into(),
-            device: Device { id: "phone".into(), kind: DeviceKind::App },
-            after: None,
-            window: None,
-            applied: None,
-            mark: None,
-        });
+            device: build!(Device { id: "phone".into(), kind: DeviceKind::App })
+        }));
         client.request(1, connect).await;
-        match client.next(OperationKind::Connect).await {
-            Some(ServerFrame::Reply { id: 1, ok: OkBody::Connected(connected) }) => {
+        match client.next(RequestKind::Connect).await {
+            Some(Frame::Outcome(1, Ok(Response::Connected(connected)))) => {
                 assert_eq!(connected.user, user);
             }
             other => panic!("{other:?}"),
@@ -64,17 +59,14 @@ impl Client {
 
     /// Sends a ping and awaits its reply.
     pub(crate) async fn ping(&mut self, id: u64) {
-        self.request(id, Operation::Ping(Ping {})).await;
-        let response = self.next(OperationKind::Ping).await;
-        assert!(
-            matches!(response, Some(ServerFrame::Reply { ok: OkBody::Pong(_), .. })),
-            "{response:?}"
-        );
+        self.request(id, Request::Ping(Ping::default())).await;
+        let response = self.next(RequestKind::Ping).await;
+        assert!(matches!(response, Some(Frame::Outcome(_, Ok(Response::Pong(_))))), "{response:?}");
     }
 
-    pub(crate) async fn request(&mut self, id: u64, operation: Operation) {
+    pub(crate) async fn request(&mut self, id: u64, operation: Request) {
         let mut out = BytesMut::new();
-        Encoding::encode_request_framed((&Request { id, operation }).into(), &mut out);
+        Encoding::MessagePack.write_request(id, &operation, true, &mut out);
         self.send.write_all(&out).await.unwrap();
     }
 
@@ -99,9 +91,9 @@ impl Client {
     }
 
     /// The next envelope, a reply being one to `operation`; none at the end of the stream.
-    pub(crate) async fn next(&mut self, operation: OperationKind) -> Option<ServerFrame> {
+    pub(crate) async fn next(&mut self, operation: RequestKind) -> Option<Frame> {
         let frame = timeout(DEADLINE, self.frame()).await.expect("an envelope in time")?;
-        Encoding::MessagePack.decode_server(&frame, &|_| Some(operation)).unwrap()
+        Encoding::MessagePack.read_frame(&frame, &|_| Some(operation)).unwrap()
     }
 
     async fn frame(&mut self) -> Option<Bytes> {
@@ -116,15 +108,15 @@ impl Client {
 
     /// Whether the next envelope is a response rather than a close.
     pub(crate) async fn is_answered(&mut self) -> bool {
-        let next = self.next(OperationKind::Ping).await;
-        matches!(next, Some(ServerFrame::Reply { .. } | ServerFrame::Error { .. }))
+        let next = self.next(RequestKind::Ping).await;
+        matches!(next, Some(Frame::Outcome(..)))
     }
 
     /// The closing push's code and the connection's.
     pub(crate) async fn end(mut self) -> (String, u64) {
         let mut code = String::new();
-        while let Some(frame) = self.next(OperationKind::Ping).await {
-            if let ServerFrame::Push(Push::Closing(closing)) = frame {
+        while let Some(frame) = self.next(RequestKind::Ping).await {
+            if let Frame::Push(Push::Closing(closing)) = frame {
                 code = closing.code.to_string();
             }
         }
@@ -135,14 +127,12 @@ impl Client {
     }
 }
 
-fn send_to(user: &str, n: u64) -> Operation {
-    Operation::Send(SendMessage {
+fn send_to(user: &str, n: u64) -> Request {
+    Request::Send(build!(SendMessage {
         target: Target::User(user.into()),
         client_id: format!("c{n}").into(),
-        body: vec![0xff, n as u8].into(),
-        content_type: None,
-        ttl_ms: None,
-    })
+        body: vec![0xff, n as u8].into()
+    }))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -151,7 +141,7 @@ async fn messages_travel_and_bytes_stay_bytes() {
     let mut alice = Client::connected(&node, "alice").await;
     let mut bob = Client::connected(&node, "bob").await;
     alice.request(2, send_to("bob", 1)).await;
-    let Some(ServerFrame::Push(Push::Items(push))) = bob.next(OperationKind::Ping).await else {
+    let Some(Frame::Push(Push::Items(push))) = bob.next(RequestKind::Ping).await else {
         panic!("no items")
     };
     assert_eq!((push.tail, push.items.len(), push.items[0].seq), (1, 1, 1));
@@ -167,17 +157,13 @@ async fn a_request_may_arrive_in_fragments() {
     let node = TestNode::start().await;
     let mut alice = Client::connected(&node, "alice").await;
     let mut out = BytesMut::new();
-    let request = Request { id: 5, operation: Operation::Ping(Ping {}) };
-    Encoding::encode_request_framed((&request).into(), &mut out);
+    Encoding::MessagePack.write_request(5, &Ping::default().into(), true, &mut out);
     for byte in out {
         alice.send.write_all(&[byte]).await.unwrap();
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    let response = alice.next(OperationKind::Ping).await;
-    assert!(
-        matches!(response, Some(ServerFrame::Reply { id: 5, ok: OkBody::Pong(_) })),
-        "{response:?}"
-    );
+    let response = alice.next(RequestKind::Ping).await;
+    assert!(matches!(response, Some(Frame::Outcome(5, Ok(Response::Pong(_))))), "{response:?}");
     node.node.shutdown().await;
 }
 

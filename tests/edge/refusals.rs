@@ -1,7 +1,7 @@
 //! Authorization: one table of every operation in every state of a user, tried over WebSocket, QUIC and HTTP. Its matches are
 //! exhaustive, so an operation or a state that it lacks does not compile.
 
-use roost_protocol::current::RequestKind as Kind;
+use roost_protocol::RequestKind as Kind;
 use serde_json::{Value, json};
 
 use crate::messages::ask;

@@ -8,14 +8,15 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use roost::keys::NodeKeys;
-use roost_client::protocol::reply::ItemsPush;
-use roost_client::protocol::request::{Conversations, Pull, SendMessage};
-use roost_client::protocol::{Item, ItemContent, Push, Target};
+use roost_client::Requests as _;
+use roost_client::protocol::{
+    Conversations, Item, ItemContent, ItemsPush, Pull, Push, SendMessage, Target, build,
+};
 use roost_client::{
     Calls as _, Client, ClientOptions, ConnectOptions, Connection, Delivery, Endpoint, Items,
     Pushes, Transport, Trust,
 };
+use roost_config::keys::NodeKeys;
 use roost_storage::command::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -74,7 +75,7 @@ impl Fixture {
 
 async fn start(data: TempDir, keys: NodeKeys, address: std::net::SocketAddr) -> TestNode {
     let peer_listen = free_address();
-    let same = |edge: &mut roost::edge::EdgeOptions| edge.listen = address;
+    let same = |edge: &mut roost_edge::EdgeOptions| edge.listen = address;
     let node = TestNode::start_on(data, keys, peer_listen, BTreeMap::new(), same).await;
     node.ready().await;
     node
@@ -268,13 +269,11 @@ async fn reconnecting_clients_survive_a_restore() {
         let notice = timeout(DEADLINE, items.next()).await.expect("news in time");
         assert_eq!(notice, Some(Delivery::Skipped { after: 9, head: 1 }));
         assert_eq!(next(items, 6).await[4..], ["before 5", "new 6"]);
-        let message = SendMessage {
+        let message = build!(SendMessage {
             target: Target::User("bob".into()),
             client_id: "1".into(),
-            body: "live".into(),
-            content_type: None,
-            ttl_ms: None,
-        };
+            body: "live".into()
+        });
         assert!(client.send(message).await.is_ok());
         assert_eq!(next(items, 1).await, ["live"]);
     }
@@ -304,10 +303,10 @@ async fn a_request_with_a_position_from_before_the_restore_does_not_wait() {
 
     let (bob, _pushes) = open(&options(&node, Transport::Quic)).await;
     let asked = async {
-        let pull = Pull { after: 4, applied, ..Pull::default() };
-        let page = bob.ask(pull).await.unwrap();
+        let pull = build!(Pull { after: 4, applied });
+        let page = bob.request(pull).await.unwrap();
         assert!(page.items.iter().map(|item| item.seq).eq([5]));
-        let all = Conversations { applied, ..Conversations::default() };
+        let all = build!(Conversations { applied });
         assert_eq!(bob.conversations(all).await.unwrap().conversations.len(), 1);
     };
     timeout(PROMPT_TIMEOUT, asked).await.expect("nothing is waited for");

@@ -1,6 +1,6 @@
 //! What a stranger can learn: nothing about a direct conversation, and by policy nothing about groups and profiles.
 
-use roost_protocol::current::RequestKind as Kind;
+use roost_protocol::RequestKind as Kind;
 use serde_json::{Value, json};
 
 use crate::attachments::try_upload;

@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
-use roost::auth::{Grant, Rights, SigningKey};
-use roost::config::{LogFormat, NodeConfig, PlainHttp};
-use roost::edge::EdgeOptions;
-use roost::keys::{ClusterKeys, NodeKeys};
-use roost::node::Node;
 use roost_cluster::Timing;
+use roost_config::auth::{Grant, Rights, SigningKey};
+use roost_config::keys::{ClusterKeys, NodeKeys};
+use roost_config::{LogFormat, NodeConfig, PlainHttp};
+use roost_edge::EdgeOptions;
 pub(crate) use roost_launcher::nonblocking::{eventually, within};
 pub(crate) use roost_launcher::{DEADLINE, free_address};
 use roost_launcher::{Load, POLL, peer_latency, take_turn};
+use roost_node::Node;
 use roost_storage::engine::EngineKind;
 use roost_storage::model::{DeviceId, UserId};
 use serde_json::{Value, json};
@@ -70,7 +70,7 @@ impl TestNode {
         configure: impl FnOnce(&mut EdgeOptions),
     ) -> Self {
         // As `roost serve` does: the usual limit is too low for several nodes.
-        roost::open_files::raise_limit();
+        roost_config::open_files::raise_limit();
         let config = Self::config(data.path(), &keys, peer_listen, peers);
         let mut edge = EdgeOptions::from(&config);
         // A test whose subject is a timeout sets it.
@@ -92,7 +92,7 @@ impl TestNode {
         // A node that has just stopped may still hold its store and its ports.
         let deadline = Instant::now() + DEADLINE;
         let node = loop {
-            match Node::start_with(config, keys.clone(), edge.clone()).await {
+            match Node::start(config, keys.clone(), edge.clone()).await {
                 Ok(node) => break node,
                 Err(why) => assert!(Instant::now() < deadline, "the node does not start: {why}"),
             }
@@ -130,7 +130,7 @@ impl TestNode {
             engine: std::env::var_os("ROOST_TEST_SLED").map(|_| EngineKind::Sled),
             verify_store: None,
             max_connections: None,
-            memory: roost::config::MemoryBudget::default(),
+            memory: roost_config::MemoryBudget::default(),
             dirty_bytes: 64 * 1024 * 1024,
             log_keep_entries: 1_000,
             max_file_size: 100 << 20,
@@ -145,6 +145,9 @@ impl TestNode {
             outbound_proxy: None,
             token_audiences: Vec::new(),
             token_rights: Rights::Admin,
+            metrics_listen: None,
+            require_encryption: None,
+            raises_default_limits: false,
             allowed_origins: vec!["https://app.example".to_owned()],
             webhook_networks: Vec::new(),
             webhook_authorities: Vec::new(),
@@ -314,7 +317,7 @@ impl TestNode {
 
     /// Starts connecting from a shared endpoint, without waiting.
     pub(crate) fn connecting(&self, endpoint: &quinn::Endpoint) -> quinn::Connecting {
-        endpoint.connect(self.address(), roost::keys::CLUSTER_NAME).unwrap()
+        endpoint.connect(self.address(), roost_config::keys::CLUSTER_NAME).unwrap()
     }
 
     /// An endpoint that trusts a cluster's nodes.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use roost::config::TlsFiles;
+use roost_config::TlsFiles;
 use roost_protocol::WEBSOCKET_PATH;
 use rustls::{ClientConfig, RootCertStore};
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! The policies for open sign-up, one at a time; a user's own limits; and the list of those who cost most.
 
-use roost_protocol::current::RequestKind as Kind;
+use roost_protocol::RequestKind as Kind;
 use serde_json::{Value, json};
 use tokio::time::{Duration, Instant};
 

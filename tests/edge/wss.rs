@@ -4,13 +4,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use roost::config::TlsFiles;
 use roost_client::{
     Calls as _, Client, ClientOptions, ConnectOptions, Connection, Transport, Trust, Wss,
 };
+use roost_config::TlsFiles;
 use roost_launcher::Relay;
-use roost_protocol::Operation;
-use roost_protocol::request::Ping;
 use serde_json::json;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 
@@ -67,7 +65,7 @@ async fn quic_is_used_where_it_works_and_wss_where_it_is_blocked() {
     let (blocked, _pushes) =
         Connection::open_with(&to(firewall.address), &Wss::default()).await.unwrap();
     assert_eq!(blocked.transport(), Transport::WebSocketMessagePack);
-    blocked.call(Operation::Ping(Ping::default())).await.unwrap();
+    blocked.ping().await.unwrap();
 
     let options =
         ClientOptions::new(vec![firewall.address.into()], cluster(&node), node.token("bob"), "b");

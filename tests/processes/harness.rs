@@ -13,9 +13,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use roost_client::protocol::request::SendMessage;
-use roost_client::protocol::{Item, ItemContent};
-use roost_client::protocol::{Operation, Target};
+use roost_client::Requests as _;
+use roost_client::protocol::{Item, ItemContent, Request, SendMessage, Target, build};
 use roost_client::{Calls as _, ClientError, ConnectOptions, Connection, Endpoint, Pushes, Trust};
 pub(crate) use roost_launcher::{DEADLINE, eventually};
 use roost_launcher::{
@@ -360,13 +359,11 @@ impl Sender {
     /// Sends a message from within an async runtime.
     pub(crate) async fn send_async(&mut self, to: &str, body: &str) {
         self.sent += 1;
-        let request = Operation::Send(SendMessage {
+        let request = Request::Send(build!(SendMessage {
             target: Target::User(to.into()),
             client_id: format!("s{}", self.sent).into(),
-            body: body.to_owned().into(),
-            content_type: None,
-            ttl_ms: None,
-        });
+            body: body.to_owned().into()
+        }));
         let deadline = Instant::now() + DEADLINE;
         while let Err(error) = self.attempt(&request).await {
             let permanent = !error.retry() && !error.outcome_unknown();
@@ -376,7 +373,7 @@ impl Sender {
         }
     }
 
-    async fn attempt(&mut self, request: &Operation) -> Result<(), ClientError> {
+    async fn attempt(&mut self, request: &Request) -> Result<(), ClientError> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
             None => {
@@ -384,7 +381,7 @@ impl Sender {
                 Connection::open(&self.nodes[self.next_node]).await?.0
             }
         };
-        connection.call(request.clone()).await?;
+        connection.execute(request.clone()).await?;
         self.connection = Some(connection);
         Ok(())
     }

@@ -6,10 +6,11 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use roost_client::protocol::request::{
-    Ack, ChangeMembers, CreateConversation, History, Leave, Ping, SendMessage,
+use roost_client::Requests as _;
+use roost_client::protocol::{
+    Ack, CloseCode, ConversationKind, CreateConversation, ErrorCode, History, Leave, Request,
+    SendMessage, Target, build, limits,
 };
-use roost_client::protocol::{CloseCode, ConversationKind, ErrorCode, Operation, Target, limits};
 use roost_client::{Calls as _, ClientError, Connection, Transport};
 
 use crate::harness::{Cluster, connected};
@@ -17,14 +18,8 @@ use crate::harness::{Cluster, connected};
 const TRANSPORTS: [Transport; 3] =
     [Transport::Quic, Transport::WebSocketJson, Transport::WebSocketMessagePack];
 
-fn message(target: Target, client_id: &str, body: Vec<u8>) -> Operation {
-    Operation::Send(SendMessage {
-        target,
-        client_id: client_id.into(),
-        body: body.into(),
-        content_type: None,
-        ttl_ms: None,
-    })
+fn message(target: Target, client_id: &str, body: Vec<u8>) -> Request {
+    Request::Send(build!(SendMessage { target, client_id: client_id.into(), body: body.into() }))
 }
 
 #[test]
@@ -42,41 +37,37 @@ fn refused_requests_get_their_code_and_the_connection_continues() {
             let (alice, _pushes) = connected(&of_alice).await;
             let (mallory, _pushes) = connected(&of_mallory).await;
             let group = alice
-                .create_conversation(CreateConversation {
+                .create_conversation(build!(CreateConversation {
                     kind: ConversationKind::Group,
                     members: vec!["carol".into()],
-                    name: None,
-                    retention: None,
-                    client_id: "group".into(),
-                })
+                    client_id: "group".into()
+                }))
                 .await
                 .unwrap()
                 .conversation;
             let first = message(Target::User("bob".into()), "once", b"body".to_vec());
-            alice.call(first).await.unwrap();
+            alice.execute(first).await.unwrap();
 
             let to = |id: &str| Target::Conversation(id.into());
             let bob = || Target::User("bob".into());
             let history = |id: &str| {
                 let conversation = id.into();
-                Operation::History(History {
-                    conversation,
-                    before: None,
-                    after: None,
-                    limit: None,
-                    applied: None,
+                Request::History(build!(History { conversation }))
+            };
+            let members = || {
+                build!(roost_client::protocol::AddMembers {
+                    conversation: group.clone(),
+                    members: vec!["x".into()]
                 })
             };
-            let members =
-                || ChangeMembers { conversation: group.clone(), members: vec!["x".into()] };
             let too_large = vec![b'x'; limits::MAX_BODY_BYTES + 1];
             let refusals = [
                 (&mallory, message(to(&group), "a", b"x".to_vec()), ErrorCode::NotAMember),
                 (&mallory, history(&group), ErrorCode::NotAMember),
-                (&mallory, Operation::AddMembers(members()), ErrorCode::NotAMember),
+                (&mallory, Request::AddMembers(members()), ErrorCode::NotAMember),
                 (
                     &mallory,
-                    Operation::Leave(Leave { conversation: group.clone() }),
+                    Request::Leave(build!(Leave { conversation: group.clone() })),
                     ErrorCode::NotAMember,
                 ),
                 (&alice, message(to("g-0-ffff"), "b", b"x".to_vec()), ErrorCode::NotFound),
@@ -89,11 +80,11 @@ fn refused_requests_get_their_code_and_the_connection_continues() {
                     message(Target::User("".into()), "d", b"x".to_vec()),
                     ErrorCode::BadRequest,
                 ),
-                (&alice, Operation::Ack(Ack { seq: 1_000 }), ErrorCode::BadRequest),
+                (&alice, Request::Ack(build!(Ack { seq: 1_000 })), ErrorCode::BadRequest),
             ];
             for (who, request, code) in refusals {
                 let shown = format!("{request:?} over {transport:?}");
-                let error = who.call(request).await.expect_err(&shown);
+                let error = who.execute(request).await.expect_err(&shown);
                 assert_eq!(error.code(), Some(code), "{shown}: {error}");
                 assert!(!error.retry(), "{shown}");
                 who.ping().await.expect(&shown);
@@ -125,7 +116,7 @@ fn a_bad_token_and_a_device_that_is_replaced_end_the_connection_permanently() {
             let reason = first.closed().await;
             assert_eq!(reason.code, Some(CloseCode::Replaced), "{reason}");
             assert!(!reason.reconnect);
-            second.ask(Ping {}).await.unwrap();
+            second.ping().await.unwrap();
         });
     }
 }

@@ -10,7 +10,7 @@ use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
 use axum::routing::get;
 use roost_api::policies::PolicySet;
-use roost_storage::limits::REPORT_KEPT_MS;
+use roost_storage::reports::REPORT_KEPT_MS;
 use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;

@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use roost_client::protocol::request::SendMessage;
-use roost_client::protocol::{ErrorCode, Operation, Push, Target};
-use roost_client::{Calls as _, Connection};
+use roost_client::protocol::{ErrorCode, Push, Request, SendMessage, Target, build};
+use roost_client::{Connection, Requests as _};
 use roost_launcher::command;
 use serde_json::Value;
 
@@ -64,14 +63,12 @@ pub(crate) fn await_roles(cluster: &Cluster, node: usize, voters: &[u64], replic
     });
 }
 
-fn message(id: &str) -> Operation {
-    Operation::Send(SendMessage {
+fn message(id: &str) -> Request {
+    Request::Send(build!(SendMessage {
         target: Target::User("bob".into()),
         client_id: id.into(),
-        body: id.to_owned().into(),
-        content_type: None,
-        ttl_ms: None,
-    })
+        body: id.to_owned().into()
+    }))
 }
 
 #[test]
@@ -85,7 +82,7 @@ fn replicas_serve_clients_and_stopping_both_causes_no_election_and_no_failed_sen
         .map(|(node, user)| cluster.options(node, user, "phone"));
     cluster.run(async {
         let ((alice, _), (_bob, mut pushes)) = (connected(&alice).await, connected(&bob).await);
-        alice.call(message("between replicas")).await.unwrap();
+        alice.execute(message("between replicas")).await.unwrap();
         let push = within_deadline("an item", pushes.next()).await;
         let Some(Push::Items(items)) = push else { panic!("the pushes ended: {push:?}") };
         assert_eq!(items.items.iter().find_map(body_of).unwrap(), "between replicas");
@@ -101,7 +98,7 @@ fn replicas_serve_clients_and_stopping_both_causes_no_election_and_no_failed_sen
     eventually("all voters have given up on both", || {
         sent += 1;
         for sender in &senders {
-            cluster.run(sender.call(message(&format!("m{sent}")))).expect("no send fails");
+            cluster.run(sender.execute(message(&format!("m{sent}")))).expect("no send fails");
         }
         let is_lost = |(n, id)| cluster.status(n).unwrap()["peers"][id]["reached"] == false;
         [0, 1, 2].into_iter().flat_map(|n| [(n, "4"), (n, "5")]).all(is_lost).then_some(())

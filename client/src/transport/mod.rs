@@ -8,7 +8,7 @@ use std::pin::pin;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::FutureExt as _;
-use roost_protocol::current::Request;
+use roost_protocol::Request;
 use tokio::time::{sleep, timeout};
 
 pub use quic::QuicSocket;

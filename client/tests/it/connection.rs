@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use crate::support::{Cluster, Fault, Node};
-use roost_client::protocol::request::{History, SendMessage};
-use roost_client::protocol::{Body, CloseCode, ErrorCode, Push, Target};
+use roost_client::protocol::{
+    Body, CloseCode, ErrorCode, History, Push, SendMessage, Target, build,
+};
 use roost_client::{Calls, ClientError, ConnectOptions, Connection, Transport, Trust};
 use roost_launcher::DEADLINE;
 use roost_launcher::nonblocking::eventually;
@@ -19,13 +20,11 @@ fn options(node: &Node, transport: Transport) -> ConnectOptions {
 }
 
 fn message(client_id: &str, body: impl Into<Body>) -> SendMessage {
-    SendMessage {
+    build!(SendMessage {
         target: Target::User("bob".into()),
         client_id: client_id.into(),
-        body: body.into(),
-        content_type: None,
-        ttl_ms: None,
-    }
+        body: body.into()
+    })
 }
 
 #[tokio::test]
@@ -48,13 +47,7 @@ async fn every_transport_carries_calls_and_pushes() {
 
         let error = connection.ack(2).await.unwrap_err();
         assert_eq!((error.code(), error.retry()), (Some(ErrorCode::BadRequest), false));
-        let history = History {
-            conversation: "c".into(),
-            before: None,
-            after: None,
-            limit: None,
-            applied: None,
-        };
+        let history = build!(History { conversation: "c".into() });
         let error = connection.history(history).await.unwrap_err();
         assert_eq!(error.code(), Some(ErrorCode::UnknownOperation));
     }
@@ -86,11 +79,11 @@ async fn replies_find_their_calls_in_any_order() {
         let (connection, _pushes) = Connection::open(&options).await.unwrap();
         let mut pending = Vec::new();
         for n in 0..50 {
-            let operation = roost_client::Ask::into_operation(message(&format!("c-{n}"), "hi"));
+            let operation = roost_protocol::Request::from(message(&format!("c-{n}"), "hi"));
             pending.push(connection.submit(&operation).await.unwrap());
         }
         for (n, pending) in pending.into_iter().enumerate() {
-            let roost_client::protocol::OkBody::Sent(sent) = pending.wait().await.unwrap() else {
+            let roost_client::protocol::Response::Sent(sent) = pending.wait().await.unwrap() else {
                 panic!("{transport:?}");
             };
             assert_eq!(sent.seq, n as u64 + 1, "{transport:?}: sends took effect in order");
@@ -227,7 +220,7 @@ async fn what_was_submitted_arrives_though_the_connection_is_dropped_at_once() {
         let cluster = Cluster::new();
         let node = Node::start(1, &cluster).await;
         let (connection, pushes) = Connection::open(&options(&node, transport)).await.unwrap();
-        let operation = roost_client::Ask::into_operation(message("c-1", "hi"));
+        let operation = roost_protocol::Request::from(message("c-1", "hi"));
         let pending = connection.submit(&operation).await.unwrap();
         drop((pending, connection, pushes));
         eventually("the message", async || cluster.bodies() == ["hi"]).await;

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::support::{Cluster, Fault, Node};
-use roost_client::protocol::reply::{OnlineDevice, PresencePush};
-use roost_client::protocol::request::SendMessage;
-use roost_client::protocol::{CloseCode, DeviceKind, ErrorCode, Target, Token};
+use roost_client::protocol::{
+    CloseCode, DeviceKind, ErrorCode, OnlineDevice, PresencePush, SendMessage, Target, Token, build,
+};
 use roost_client::{
     AutoAck, Calls, Client, ClientError, ClientOptions, Delivery, FetchedToken, Items, Link,
     Notice, TokenSource, Transport,
@@ -34,13 +34,11 @@ fn options(nodes: &[Node], transport: Transport) -> ClientOptions {
 }
 
 fn message(n: u64) -> SendMessage {
-    SendMessage {
+    build!(SendMessage {
         target: Target::User("bob".into()),
         client_id: format!("c-{n}").into(),
-        body: format!("{n}").into(),
-        content_type: None,
-        ttl_ms: None,
-    }
+        body: format!("{n}").into()
+    })
 }
 
 async fn nodes(count: u64, cluster: &Arc<Cluster>) -> Vec<Node> {
@@ -395,7 +393,8 @@ async fn a_disconnect_during_failover_is_reported_by_the_next_node() {
     for transport in TRANSPORTS {
         let cluster = Cluster::new();
         let mut nodes = nodes(2, &cluster).await;
-        let phone = OnlineDevice { device: "phone".into(), kind: DeviceKind::App, since_ms: 1 };
+        let phone =
+            build!(OnlineDevice { device: "phone".into(), kind: DeviceKind::App, since_ms: 1 });
         cluster.with(|state| state.online = [("bob".into(), vec![phone])].into());
         let (client, _items) = Client::connect(options(&nodes, transport)).await.unwrap();
         let mut notices = client.notices();
@@ -405,7 +404,7 @@ async fn a_disconnect_during_failover_is_reported_by_the_next_node() {
         drop(nodes.remove(0));
         let notice = tokio::time::timeout(DEADLINE, notices.next()).await.expect("news in time");
         let (user, device, kind) = ("bob".into(), "phone".into(), DeviceKind::App);
-        let gone = PresencePush { user, device, kind, online: false };
+        let gone = build!(PresencePush { user, device, kind, online: false });
         assert_eq!(notice, Some(Notice::Presence(gone)), "{transport:?}");
     }
 }

@@ -12,16 +12,16 @@ use parking_lot::Mutex;
 use roost_client::{Endpoint, Presence, Transport, Trust};
 use roost_launcher::free_address;
 use roost_protocol::frame::FrameDecoder;
-use roost_protocol::limits::{Limits, window_size};
-use roost_protocol::reply::{Acked, Closing, Connected, ItemsPush, Page, Pong, Sent};
+use roost_protocol::limits::window_size;
 use roost_protocol::{
-    CloseCode, CompactString, Encoding, ErrorBody, ErrorCode, Item, ItemContent, Message, OkBody,
-    Operation, Push, Request, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK, ServerFrame,
+    Acked, CloseCode, Closing, CompactString, Connected, Encoding, ErrorBody, ErrorCode, Frame,
+    Framing, Item, ItemContent, ItemsPush, Limits, Message, Pong, Push, QueuePage, Request,
+    Response, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK, Sent, build,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::handshake::server::{
-    ErrorResponse, Request as Upgrade, Response,
+    ErrorResponse, Request as Upgrade, Response as Upgraded,
 };
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::{self, http::HeaderValue};
@@ -92,21 +92,18 @@ impl Cluster {
         let known = state.messages.iter().find(|m| m.client_id == client_id).map(|m| m.seq);
         let seq = known.unwrap_or_else(|| {
             let seq = state.messages.len() as u64 + 1;
-            state.messages.push(Message {
+            state.messages.push(build!(Message {
                 seq,
                 sender: "alice".into(),
                 at_ms: seq,
                 body,
-                content_type: None,
-                client_id: client_id.into(),
-                expires_at_ms: None,
-                more: None,
-            });
+                client_id: client_id.into()
+            }));
             self.tail.send_replace(seq);
             seq
         });
         let duplicate = known.is_some();
-        Sent { conversation: "c".into(), seq, at_ms: seq, duplicate, applied: 10 + seq }
+        build!(Sent { conversation: "c".into(), seq, at_ms: seq, duplicate, applied: 10 + seq })
     }
 
     /// Restores a backup with `messages` messages, all acknowledged.
@@ -126,12 +123,14 @@ impl Cluster {
         let state = self.state.lock();
         let messages = state.messages.iter().skip(after as usize).take(limit);
         messages
-            .map(|message| Item {
-                seq: message.seq,
-                content: ItemContent::Message {
-                    conversation: "c".into(),
-                    message: message.clone(),
-                },
+            .map(|message| {
+                build!(Item {
+                    seq: message.seq,
+                    content: ItemContent::Message {
+                        conversation: "c".into(),
+                        message: message.clone(),
+                    }
+                })
             })
             .collect()
     }
@@ -139,7 +138,7 @@ impl Cluster {
 
 /// A session's output to its transport.
 enum Out {
-    Frame(ServerFrame),
+    Frame(Frame),
     Close(CloseCode),
     Cut,
 }
@@ -222,7 +221,7 @@ async fn serve_quic(id: u64, cluster: Arc<Cluster>, endpoint: quinn::Endpoint) {
                 let mut buffer = BytesMut::new();
                 while let Ok(1..) = recv.read_buf(&mut buffer).await {
                     while let Some(frame) = FrameDecoder.next(&mut buffer).unwrap() {
-                        let request = Encoding::MessagePack.decode_request(&frame).unwrap();
+                        let request = Encoding::MessagePack.read_request(&frame).unwrap();
                         let _ = requests.send(request).await;
                     }
                 }
@@ -234,8 +233,7 @@ async fn serve_quic(id: u64, cluster: Arc<Cluster>, endpoint: quinn::Endpoint) {
                 while let Some(out) = replies.recv().await {
                     match out {
                         Out::Frame(frame) => {
-                            let mut bytes = BytesMut::new();
-                            Encoding::encode_server_framed(&frame, &mut bytes);
+                            let bytes = Framing::Quic.write_frame(&frame);
                             let _ = send.write_all(&bytes).await;
                         }
                         Out::Close(code) => {
@@ -271,7 +269,7 @@ async fn serve_websocket(
             let mut encoding = Encoding::Json;
             // The handshake crate dictates the large error type.
             #[allow(clippy::result_large_err)]
-            let choose = |upgrade: &Upgrade, mut response: Response| {
+            let choose = |upgrade: &Upgrade, mut response: Upgraded| {
                 let offered = upgrade.headers().get("sec-websocket-protocol").unwrap();
                 let chosen = if offered == SUBPROTOCOL_MSGPACK {
                     encoding = Encoding::MessagePack;
@@ -302,7 +300,7 @@ async fn serve_websocket(
                         }
                         _ => continue,
                     };
-                    let _ = requests.send(encoding.decode_request(&bytes).unwrap()).await;
+                    let _ = requests.send(encoding.read_request(&bytes).unwrap()).await;
                 }
                 drop(requests);
                 session.join_next().await;
@@ -312,7 +310,7 @@ async fn serve_websocket(
                 while let Some(out) = replies.recv().await {
                     match out {
                         Out::Frame(frame) => {
-                            let bytes = encoding.server_bytes(&frame);
+                            let bytes = Framing::Bare(encoding).write_frame(&frame);
                             let message = match encoding {
                                 Encoding::Json => {
                                     tungstenite::Message::Text(bytes.try_into().unwrap())
@@ -339,18 +337,16 @@ async fn serve_websocket(
 async fn serve(
     id: u64,
     cluster: Arc<Cluster>,
-    mut requests: mpsc::Receiver<Request>,
+    mut requests: mpsc::Receiver<(u64, Request)>,
     out: mpsc::Sender<Out>,
 ) {
-    let Some(Request { id: request, operation: Operation::Connect(connect) }) =
-        requests.recv().await
-    else {
+    let Some((request, Request::Connect(connect))) = requests.recv().await else {
         return;
     };
     let fault = cluster.with(|state| state.faults.get(&id).copied());
     if connect.token.as_str() != cluster.with(|state| state.good_token.clone()) {
         let error = ErrorBody::new(ErrorCode::Unauthorized, "bad token");
-        let _ = out.send(Out::Frame(ServerFrame::Error { id: request, error })).await;
+        let _ = out.send(Out::Frame(Frame::Outcome(request, Err(error)))).await;
         let _ = out.send(Out::Close(CloseCode::Unauthorized)).await;
         return;
     }
@@ -360,7 +356,7 @@ async fn serve(
         state.connects.push(connect.after);
         state.applied_asked.push(connect.applied);
         let after = connect.after.unwrap_or(state.cursor);
-        Connected {
+        build!(Connected {
             user: "alice".into(),
             device: connect.device.clone(),
             node: id,
@@ -373,16 +369,16 @@ async fn serve(
             applied: 10 + state.messages.len() as u64,
             mark,
             server_time_ms: 1,
-            limits: Limits::default(),
-        }
+            limits: Limits::default()
+        })
     });
     let mut pushed = if connected.resumed {
         connect.after.unwrap_or(connected.cursor)
     } else {
         connected.head - 1
     };
-    let ok = OkBody::Connected(Box::new(connected));
-    let _ = out.send(Out::Frame(ServerFrame::Reply { id: request, ok })).await;
+    let ok = Response::Connected(Box::new(connected));
+    let _ = out.send(Out::Frame(Frame::Outcome(request, Ok(ok)))).await;
 
     let window = u64::from(window_size(connect.window));
     let mut tail = cluster.tail.subscribe();
@@ -394,7 +390,7 @@ async fn serve(
     let mut held = Vec::new();
     if let Some(Fault::Close(code)) = fault {
         let closing = Closing::new(code, "as the test wants");
-        let _ = out.send(Out::Frame(ServerFrame::Push(Push::Closing(closing)))).await;
+        let _ = out.send(Out::Frame(Frame::Push(Push::Closing(closing)))).await;
         let _ = out.send(Out::Close(code)).await;
         return;
     }
@@ -408,8 +404,8 @@ async fn serve(
             pushed = last.seq;
             items_left -= items.len() as u64;
             let tail = cluster.with(|state| state.messages.len() as u64);
-            let push = ItemsPush { items, tail, applied: 10 + tail, mark: cluster.mark() };
-            let _ = out.send(Out::Frame(ServerFrame::Push(Push::Items(push)))).await;
+            let push = build!(ItemsPush { items, tail, applied: 10 + tail, mark: cluster.mark() });
+            let _ = out.send(Out::Frame(Frame::Push(Push::Items(push)))).await;
             continue;
         }
         if items_left == 0 {
@@ -420,19 +416,19 @@ async fn serve(
             _ = tail.changed() => continue,
             request = requests.recv() => request,
         };
-        let Some(Request { id: request, operation }) = request else { return };
+        let Some((request, operation)) = request else { return };
         if silent {
             continue;
         }
-        if fault == Some(Fault::CutAtAck) && matches!(operation, Operation::Ack(_)) {
+        if fault == Some(Fault::CutAtAck) && matches!(operation, Request::Ack(_)) {
             cluster.with(|state| state.faults.remove(&id));
             let _ = out.send(Out::Cut).await;
             return;
         }
-        sends += u64::from(matches!(operation, Operation::Send(_)));
+        sends += u64::from(matches!(operation, Request::Send(_)));
         let frame = match fault {
             Some(Fault::Refuse(times, code)) if sends > 0 && sends <= times => {
-                ServerFrame::Error { id: request, error: ErrorBody::new(code, "as the test wants") }
+                Frame::Outcome(request, Err(ErrorBody::new(code, "as the test wants")))
             }
             _ => answer(&cluster, request, operation),
         };
@@ -450,33 +446,35 @@ async fn serve(
     }
 }
 
-fn answer(cluster: &Cluster, id: u64, operation: Operation) -> ServerFrame {
+fn answer(cluster: &Cluster, id: u64, operation: Request) -> Frame {
     let tail = cluster.with(|state| state.messages.len() as u64);
     let ok = match operation {
-        Operation::Send(send) => OkBody::Sent(cluster.append(&send.client_id, send.body)),
-        Operation::Pull(pull) => {
+        Request::Send(send) => Response::Sent(cluster.append(&send.client_id, send.body)),
+        Request::Pull(pull) => {
             let items = cluster.items(pull.after, 500);
             let head = cluster.with(|state| state.head);
             let (applied, mark) = (10 + tail, cluster.mark());
-            OkBody::Page(Page { items, head, tail, more: false, applied, mark })
+            Response::QueuePage(build!(QueuePage { items, head, tail, more: false, applied, mark }))
         }
-        Operation::Ack(ack) if ack.seq <= tail => {
+        Request::Ack(ack) if ack.seq <= tail => {
             let cursor = cluster.with(|state| {
                 state.cursor = state.cursor.max(ack.seq);
                 state.cursor
             });
-            OkBody::Acked(Acked { cursor, applied: 10 + tail })
+            Response::Acked(build!(Acked { cursor, applied: 10 + tail }))
         }
-        Operation::Ack(_) => {
+        Request::Ack(_) => {
             let error = ErrorBody::new(ErrorCode::BadRequest, "`seq` is beyond the tail");
-            return ServerFrame::Error { id, error };
+            return Frame::Outcome(id, Err(error));
         }
-        Operation::Presence(_) => OkBody::Presence(cluster.with(|state| state.online.clone())),
-        Operation::Ping(_) => OkBody::Pong(Pong { server_time_ms: 1 }),
+        Request::Presence(_) => Response::Presence(build!(roost_protocol::Presence {
+            users: cluster.with(|state| state.online.clone())
+        })),
+        Request::Ping(_) => Response::Pong(build!(Pong { server_time_ms: 1 })),
         other => {
             let error = ErrorBody::new(ErrorCode::UnknownOperation, other.kind().as_str());
-            return ServerFrame::Error { id, error };
+            return Frame::Outcome(id, Err(error));
         }
     };
-    ServerFrame::Reply { id, ok }
+    Frame::Outcome(id, Ok(ok))
 }

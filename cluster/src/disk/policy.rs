@@ -10,9 +10,7 @@ const MIN_FREE: u64 = 512 << 20;
 const RESERVE_DIVISOR: u64 = 32;
 
 /// What uses disk space. Each may bring the usage up to its own [share](Self::percent) of the limit.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Consumer {
     /// Log that is kept for any node that may return.
     SpareLog,
@@ -73,7 +71,6 @@ const _: () = assert!(is_below(Consumer::Transfer, Consumer::Writes));
 
 impl DiskSpace {
     /// The bytes that a consumer may add.
-    #[doc(hidden)]
     pub fn available(self, consumer: Consumer) -> u64 {
         consumer.share_of(self.most).saturating_sub(self.used)
     }
@@ -94,14 +91,12 @@ impl DiskSpace {
     }
 
     /// The same disk with more bytes on it.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_more(self, bytes: u64) -> Self {
         Self { used: self.used.saturating_add(bytes), ..self }
     }
 
     /// The same disk with fewer bytes on it.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_less(self, bytes: u64) -> Self {
         Self { used: self.used.saturating_sub(bytes), ..self }
@@ -109,7 +104,6 @@ impl DiskSpace {
 }
 
 /// One measurement of a data directory and its file system, with the node's settings. All are in bytes.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Measurement {
     /// The directory, without the parts of uploaded files.
@@ -175,7 +169,6 @@ impl DiskUsage {
     }
 
     /// Returns a copy in which the parts of uploaded files, which a measurement skips, belong to the store.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_parts(self, bytes: u64) -> Self {
         Self { store: self.store + bytes, foreign: self.foreign.saturating_sub(bytes), ..self }

@@ -25,7 +25,6 @@ impl Cluster {
     }
 
     /// Sets the backups from which otherwise unavailable parts are fetched.
-    #[doc(hidden)]
     pub fn use_backups(&self, backups: Option<Arc<dyn Backups>>) {
         *self.inner.files.bucket.backups.lock() = backups;
     }
@@ -34,7 +33,6 @@ impl Cluster {
     ///
     /// # Errors
     /// Why either cannot be used.
-    #[doc(hidden)]
     pub fn restore_objects<'a>(
         &'a self,
         from: &'a dyn Backups,
@@ -49,7 +47,6 @@ impl Cluster {
     ///
     /// # Errors
     /// The backup or this node's disk is unusable.
-    #[doc(hidden)]
     pub fn restore_parts<'a>(
         &'a self,
         from: &'a dyn Backups,
@@ -61,19 +58,16 @@ impl Cluster {
     }
 
     /// Whether a peer has stopped answering.
-    #[doc(hidden)]
     pub fn is_lost(&self, node: NodeId) -> bool {
         self.inner.transfer.reachability.is_lost(node)
     }
 
     /// Waits until this node has tried to fetch every part that its disk lacks; `false` if the deadline comes first.
-    #[doc(hidden)]
     pub async fn await_parts(&self, deadline: tokio::time::Instant) -> bool {
         crate::files::members::await_replicated(&self.inner.files, self.applied(), deadline).await
     }
 
     /// Why some of the lost objects cannot be read although they exist.
-    #[doc(hidden)]
     pub fn bucket_refusal(&self) -> Option<String> {
         self.inner.files.bucket.refusal()
     }
@@ -87,7 +81,6 @@ impl Cluster {
     }
 
     /// Whether a new destination is another name for the old one's folder.
-    #[doc(hidden)]
     pub fn is_same_folder<'a>(
         &'a self,
         new: &'a Destination,

@@ -18,7 +18,6 @@ use crate::{
 
 impl Cluster {
     /// The node's supervisor. The jobs of this group stop with the replica.
-    #[doc(hidden)]
     pub fn jobs(&self) -> &Jobs {
         self.inner.group.jobs()
     }

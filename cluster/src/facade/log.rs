@@ -23,7 +23,6 @@ impl Cluster {
 
     /// Like [`Self::submit`], for bookkeeping. While sends are flowing, it waits up to `wait`, and at most
     /// [`MAX_DEFERRAL`](crate::MAX_DEFERRAL), for the next entry, or for any later command that is not deferred.
-    #[doc(hidden)]
     pub fn defer(&self, command: Command, wait: Duration, deadline: Instant) -> Pending {
         self.inner.submitter.defer(command, wait, deadline)
     }
@@ -39,7 +38,6 @@ impl Cluster {
     }
 
     /// Like [`Self::acknowledged_index`], including rejected commands.
-    #[doc(hidden)]
     pub fn decided_index(&self) -> u64 {
         self.inner.submitter.forwarder.decided.load(Ordering::Acquire)
     }

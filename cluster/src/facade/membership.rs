@@ -43,7 +43,6 @@ impl Cluster {
     }
 
     /// The steps of a node's start that this node has recorded durably.
-    #[doc(hidden)]
     pub fn recorded_steps(&self, node: NodeId, incarnation: u64) -> Option<u64> {
         self.inner.runs.recorded_steps(Some(node).filter(|it| *it != self.node_id()), incarnation)
     }

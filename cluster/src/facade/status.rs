@@ -78,7 +78,6 @@ impl Cluster {
     }
 
     /// The command that makes the cluster's time count for tokens again, although the log has reached a later one.
-    #[doc(hidden)]
     pub fn accept_time_command(&self) -> Command {
         ReachedTime::accepting(self.store().times(), self.unix_ms()).command()
     }

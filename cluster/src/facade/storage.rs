@@ -9,8 +9,8 @@ use bytes::Bytes;
 use roost_raft::snapshot::{Offer, Outgoing};
 use roost_storage::Fault;
 use roost_storage::command::Command;
-use roost_storage::files::{BackupNeed, FileCommand};
-use roost_storage::model::{FileId, FileRecord, Keeping, LogPosition, Part};
+use roost_storage::files::{BackupNeed, FileCommand, FileId, FileRecord, Keeping, Part};
+use roost_storage::model::LogPosition;
 use roost_storage::parts::PartName;
 
 use super::Cluster;
@@ -29,31 +29,26 @@ const SHARED_HOLD: (u64, u64) = (1, 120_000);
 
 impl Cluster {
     /// How far this node has erased deleted text from its files.
-    #[doc(hidden)]
     pub fn erasure(&self) -> ErasureStatus {
         self.inner.eraser.status()
     }
 
     /// The snapshots that this node sends.
-    #[doc(hidden)]
     pub fn outgoing(&self) -> &Outgoing {
         self.inner.group.replica.outgoing()
     }
 
     /// The leader's offer while this node receives a snapshot, and a signal for each new one.
-    #[doc(hidden)]
     pub fn incoming(&self) -> (Option<Offer>, tokio::sync::watch::Receiver<()>) {
         (self.inner.group.replica.incoming(), self.inner.group.replica.offers())
     }
 
     /// The latest measurement of this node's disk.
-    #[doc(hidden)]
     pub fn disk_usage(&self) -> Option<crate::DiskUsage> {
         self.inner.disks.gauge().map(|gauge| gauge.usage)
     }
 
     /// Whether a full disk has stopped this node's log or store.
-    #[doc(hidden)]
     pub fn ran_out_of_space(&self) -> bool {
         self.store().ran_out_of_space() || self.inner.group.replica.log().ran_out_of_space()
     }
@@ -64,7 +59,6 @@ impl Cluster {
     }
 
     /// A voter whose disk is full, so that sends are refused.
-    #[doc(hidden)]
     pub fn full_node(&self) -> Option<roost_raft::NodeId> {
         self.inner.disks.full()
     }

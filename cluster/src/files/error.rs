@@ -6,7 +6,6 @@ use crate::outcome::SubmitError;
 
 /// Why bytes of a file were not stored or read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum FileError {
     /// A command, or a read of the state, failed.
     #[error(transparent)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_storage::command::Effect;
-use roost_storage::model::FileId;
+use roost_storage::files::FileId;
 use roost_storage::parts::PartName;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -16,7 +16,6 @@ const RECONCILE_DELAY: Duration = Duration::from_secs(1);
 
 /// This node's file replication status.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FileStatus {
     /// The disk space used by file parts, in bytes.
     pub bytes: u64,

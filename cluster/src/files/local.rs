@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use roost_raft::NodeId;
-use roost_storage::model::FileId;
+use roost_storage::files::FileId;
 use roost_storage::parts::Parts;
 use tokio::sync::{RwLock, Semaphore};
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use roost_raft::{MemberNode, NodeId, host};
+use roost_storage::files::Part;
 use roost_storage::files::bucket::ObjectName;
-use roost_storage::model::Part;
 use roost_storage::parts::{Found, PartName};
 use roost_storage::planted::{self, Bug};
 use tokio::sync::{Semaphore, mpsc};

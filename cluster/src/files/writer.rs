@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use roost_raft::{NodeId, host};
 use roost_storage::command::Command;
-use roost_storage::files::{FileCommand, UPLOAD_LEASE_MS};
-use roost_storage::limits::MAX_PARTS_PER_COMMAND;
-use roost_storage::model::{FileId, FileRecord, Part};
+use roost_storage::files::{
+    FileCommand, FileId, FileRecord, MAX_PARTS_PER_COMMAND, Part, UPLOAD_LEASE_MS,
+};
 use roost_storage::parts::PartName;
 use roost_storage::version;
 use tokio::sync::oneshot;

@@ -18,7 +18,6 @@ const DELAY_PER_BATCH: Duration = Duration::from_millis(3);
 
 /// The measured round trips and syncs of a node, and whether its timers fit them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LatencyStatus {
     /// The setting: the expected round trip plus sync time.
     pub expected: Duration,
@@ -36,7 +35,6 @@ pub struct LatencyStatus {
 
 /// The setting that a cluster should have.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LatencyAdvice {
     /// The value to set on every node.
     pub value: Duration,
@@ -54,7 +52,6 @@ impl fmt::Display for LatencyAdvice {
 
 /// A peer's round trip and reported values. Earlier releases report nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PeerLatency {
     /// The round trip to it.
     pub round_trip: Duration,

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use roost_storage::model::{ConversationId, DeviceId, DeviceKind, UserId};
+use roost_storage::devices::DeviceKind;
+use roost_storage::model::{ConversationId, DeviceId, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::read_point::ClaimTime;
@@ -65,7 +66,6 @@ pub enum LiveContent {
 
 /// A request about a streaming message's text to the leader, which orders its chunks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum TextRequest {
     /// Returns the text.
     Read,

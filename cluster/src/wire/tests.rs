@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 
 use roost_storage::command::{Rejection, Reply};
-use roost_storage::model::{DeviceKind, FileId};
+use roost_storage::devices::DeviceKind;
+use roost_storage::files::FileId;
 use roost_storage::store::Lineage;
 
 use super::*;

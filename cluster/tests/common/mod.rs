@@ -14,12 +14,14 @@ use roost_cluster::{
 };
 pub(crate) use roost_launcher::nonblocking::eventually;
 use roost_launcher::{DEADLINE, Load, free_address, peer_latency, peer_listen, take_turn};
-use roost_storage::command::{Attempt, Command, Effect, Target};
+use roost_storage::command::{Attempt, Command, Effect};
 use roost_storage::engine::Engine as _;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::log::{Log, LogOptions};
-use roost_storage::model::{ClientId, ConversationId, DeviceId, Members, ShardId, UserId};
+use roost_storage::members::Members;
+use roost_storage::messages::Target;
+use roost_storage::model::{ClientId, ConversationId, DeviceId, ShardId, UserId};
 use roost_storage::store::{Store, StoreOptions, Thresholds};
 use tokio::time::Instant;
 

@@ -4,10 +4,12 @@
 use std::time::Duration;
 
 use roost_cluster::{Cluster, EvictionBlocked, NodeChange, SubmitError};
-use roost_storage::command::{Actor, Attempt, Command, Target};
-use roost_storage::eviction::{EvictStep, Eviction};
+use roost_storage::command::{Actor, Attempt, Command};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::limits::MESSAGE_SEGMENT_BYTES;
-use roost_storage::model::{ConversationId, ConversationKind, Retention};
+use roost_storage::messages::Target;
+use roost_storage::model::ConversationId;
+use roost_storage::retention::{EvictStep, Eviction, Retention};
 use roost_storage::version;
 
 use crate::common::{DISK_BYTES, NodeStorage, TestCluster, eventually, send, test_deadline, user};

@@ -13,7 +13,9 @@ use roost_cluster::{
 };
 use roost_launcher::free_address;
 use roost_storage::command::{Actor, Attempt, Command, Reply};
-use roost_storage::model::{ConversationId, ConversationKind, Retention};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::model::ConversationId;
+use roost_storage::retention::Retention;
 use roost_storage::version;
 
 use crate::common::{NodeStorage, TestCluster, eventually, send, test_deadline, user};

@@ -11,5 +11,4 @@ mod framing;
 pub use self::encoding::Encoding;
 pub use self::framing::Framing;
 pub use self::request::DecodeError;
-pub(crate) use self::request::Outgoing;
 pub use self::response::FrameError;

@@ -1,4 +1,4 @@
-//! The protocol's current types, one module for each feature. The server uses no others, and new programs should do the same.
+//! The protocol's types, one module for each feature. The crate's root exports them too.
 //!
 //! [`operations!`](crate::operations) declares every operation. Structs may gain fields, so other
 //! crates create them with [`build!`](crate::build) or from their `Default`. The error envelope and
@@ -46,18 +46,21 @@ pub use self::retention::*;
 pub use self::search::*;
 pub use self::signals::*;
 
-/// A struct literal for the `non_exhaustive` types of [`current`](crate::current). Omitted fields have their defaults.
+/// A struct literal for the `non_exhaustive` types of this crate. Omitted fields have their defaults, or the values of a `..base`.
 ///
 /// ```
-/// use roost_protocol::{build, current::History};
+/// use roost_protocol::{History, build};
 ///
 /// let request = build!(History { conversation: "g-0-1".into(), thread: Some(7) });
 /// assert_eq!(request.limit, None);
 /// ```
 #[macro_export]
 macro_rules! build {
-    ($type:path { $($field:ident $(: $value:expr)?),* $(,)? }) => {{
-        let mut built = <$type as ::core::default::Default>::default();
+    ($type:path { $($field:ident $(: $value:expr)?),* $(,)? }) => {
+        $crate::build!($type { $($field $(: $value)?,)* ..::core::default::Default::default() })
+    };
+    ($type:path { $($field:ident $(: $value:expr)?,)* ..$base:expr }) => {{
+        let mut built: $type = $base;
         $(built.$field = $crate::build!(@value $field $($value)?);)*
         built
     }};

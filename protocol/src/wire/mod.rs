@@ -1,6 +1,6 @@
 //! Building blocks of the protocol's types: limits, error codes, and field encoding and decoding.
 
-pub(crate) mod limits;
+pub mod limits;
 #[cfg(feature = "schema")]
 pub(crate) mod schema;
 pub(crate) mod code;
@@ -8,4 +8,4 @@ pub(crate) mod value;
 pub(crate) mod fields;
 pub(crate) mod request;
 pub(crate) mod serialize;
-pub(crate) mod size;
+pub mod size;

@@ -1,22 +1,20 @@
 //! The literal requests and responses of a client written from the protocol documentation.
 
 use roost_protocol::limits::{
-    Limits, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES,
-    MAX_USERS_PER_REQUEST,
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_USERS_PER_REQUEST,
 };
-use roost_protocol::request::{Connect, Pull, SendMessage};
 use roost_protocol::{
-    Body, Device, DeviceKind, Encoding, ErrorCode, Item, ItemContent, Operation, OperationKind,
-    Push, Request, RequestError, ServerFrame, Target, Token,
+    Body, Connect, DecodeError, Device, DeviceKind, Encoding, ErrorCode, Frame, Item, ItemContent,
+    Limits, Pull, Push, Request, RequestKind, SendMessage, Target, Token, build,
 };
 
-fn decode(json: &str) -> Result<Request, RequestError> {
-    Encoding::Json.decode_request(json.as_bytes())
+fn decode(json: &str) -> Result<(u64, Request), DecodeError> {
+    Encoding::Json.read_request(json.as_bytes())
 }
 
 fn refused(json: &str) -> (u64, ErrorCode, String) {
     match decode(json) {
-        Err(RequestError::Refused { id, code, message, .. }) => (id, code, message),
+        Err(DecodeError::Refused { id, code, message, .. }) => (id, code, message),
         other => panic!("{json}: {other:?}"),
     }
 }
@@ -25,21 +23,17 @@ fn refused(json: &str) -> (u64, ErrorCode, String) {
 fn connect_is_read_with_and_without_its_optional_fields() {
     let request =
         decode(r#"{"id": 1, "connect": {"token": "t", "device": {"id": "phone", "kind": "app"}}}"#);
-    let connect = Connect {
+    let connect = build!(Connect {
         token: Token::from("t"),
-        device: Device { id: "phone".into(), kind: DeviceKind::App },
-        after: None,
-        window: None,
-        applied: None,
-        mark: None,
-    };
-    assert_eq!(request, Ok(Request { id: 1, operation: Operation::Connect(connect.clone()) }));
+        device: build!(Device { id: "phone".into(), kind: DeviceKind::App })
+    });
+    assert_eq!(request, Ok((1, Request::Connect(connect.clone()))));
     let request = decode(
         r#"{"connect": {"window": 0, "after": 41, "applied": 7, "token": "t",
             "device": {"kind": "app", "id": "phone", "model": [1, {"a": 2}]}}, "id": 1}"#,
     );
-    let connect = Connect { after: Some(41), window: Some(0), applied: Some(7), ..connect };
-    assert_eq!(request, Ok(Request { id: 1, operation: Operation::Connect(connect) }));
+    let connect = build!(Connect { after: Some(41), window: Some(0), applied: Some(7), ..connect });
+    assert_eq!(request, Ok((1, Request::Connect(connect))));
 }
 
 #[test]
@@ -56,43 +50,39 @@ fn a_mark_that_no_node_gives_is_read_as_another_ones_and_refuses_nothing() {
         let request = decode(&format!(
             r#"{{"id": 1, "connect": {{"token": "t", "device": {{"id": "d", "kind": "app"}}, "mark": {mark}}}}}"#
         ));
-        let Ok(Request { operation: Operation::Connect(connect), .. }) = request else {
-            panic!("{request:?}")
-        };
+        let Ok((_, Request::Connect(connect))) = request else { panic!("{request:?}") };
         assert_eq!(connect.mark.as_deref(), read, "{mark}");
     }
 }
 
 #[test]
 fn send_names_a_conversation_or_a_user() {
-    let message = SendMessage {
+    let message = build!(SendMessage {
         target: Target::User("bob".into()),
         client_id: "c-1".into(),
-        body: "hi \u{1f44b}".into(),
-        content_type: None,
-        ttl_ms: None,
-    };
+        body: "hi \u{1f44b}".into()
+    });
     let request =
         decode(r#"{"id":7,"send":{"to":"bob","client_id":"c-1","body":"hi \ud83d\udc4b"}}"#);
-    assert_eq!(request, Ok(Request { id: 7, operation: Operation::Send(message.clone()) }));
+    assert_eq!(request, Ok((7, Request::Send(message.clone()))));
     let request = decode(
         r#"{"id":7,"send":{"conversation":"g-0-1","client_id":"c-1","body_base64":"/wA",
             "content_type":"image/png","ttl_ms":60000}}"#,
     );
-    let message = SendMessage {
+    let message = build!(SendMessage {
         target: Target::Conversation("g-0-1".into()),
         body: Body::from(vec![0xff, 0]),
         content_type: Some("image/png".into()),
         ttl_ms: Some(60_000),
         ..message
-    };
-    assert_eq!(request, Ok(Request { id: 7, operation: Operation::Send(message) }));
+    });
+    assert_eq!(request, Ok((7, Request::Send(message))));
 }
 
 #[test]
 fn operations_without_fields_take_an_empty_object_or_null() {
     for json in [r#"{"id":1,"ping":{}}"#, r#"{"id":1,"ping":null}"#, r#"{"ping":{"x":1},"id":1}"#] {
-        assert_eq!(decode(json).map(|r| r.operation.kind()), Ok(OperationKind::Ping), "{json}");
+        assert_eq!(decode(json).map(|r| r.1.kind()), Ok(RequestKind::Ping), "{json}");
     }
     assert!(decode(r#"{"id":1,"conversations":null}"#).is_ok());
 }
@@ -101,8 +91,8 @@ fn operations_without_fields_take_an_empty_object_or_null() {
 fn unknown_fields_are_ignored_at_every_level() {
     let request =
         decode(r#"{"v":2,"id":1,"pull":{"after":3,"colour":{"deep":[[[1]]]}},"trace":[]}"#);
-    let pull = Pull { after: 3, ..Pull::default() };
-    assert_eq!(request, Ok(Request { id: 1, operation: Operation::Pull(pull) }));
+    let pull = build!(Pull { after: 3 });
+    assert_eq!(request, Ok((1, Request::Pull(pull))));
 }
 
 #[test]
@@ -210,9 +200,7 @@ fn what_is_as_long_as_its_limit_allows_is_read() {
 #[test]
 fn what_a_parser_dislikes_inside_an_envelope_costs_its_request_at_most() {
     let body = |json: &str| match decode(json) {
-        Ok(Request { id: 7, operation: Operation::Send(send) }) => {
-            send.body.text().unwrap().to_owned()
-        }
+        Ok((7, Request::Send(send))) => send.body.text().unwrap().to_owned(),
         other => panic!("{json}: {other:?}"),
     };
     let send = |to: &str, body: &str| {
@@ -234,11 +222,11 @@ fn what_a_parser_dislikes_inside_an_envelope_costs_its_request_at_most() {
         }
     }
     let deep = [b"\x82\xa2id\x07\xa4ping", &[0x91; 100][..], b"\xc0"].concat();
-    let read = Encoding::MessagePack.decode_request(&deep);
-    assert!(matches!(read, Err(RequestError::Refused { id: 7, .. })), "{read:?}");
+    let read = Encoding::MessagePack.read_request(&deep);
+    assert!(matches!(read, Err(DecodeError::Refused { id: 7, .. })), "{read:?}");
     let latin = b"{\"id\":7,\"x\":\"caf\xe9\",\"ping\":{}}";
-    let read = Encoding::Json.decode_request(latin);
-    assert!(matches!(read, Err(RequestError::BadFrame(_))), "{read:?}");
+    let read = Encoding::Json.read_request(latin);
+    assert!(matches!(read, Err(DecodeError::BadFrame(_))), "{read:?}");
 }
 
 #[test]
@@ -260,7 +248,7 @@ fn what_is_no_envelope_is_a_bad_frame() {
         "nonsense",
     ];
     for frame in frames {
-        assert!(matches!(decode(frame), Err(RequestError::BadFrame(_))), "{frame}");
+        assert!(matches!(decode(frame), Err(DecodeError::BadFrame(_))), "{frame}");
     }
 }
 
@@ -272,13 +260,13 @@ fn the_pages_item_and_push_are_read() {
                      "content_type": "text/plain", "client_id": "c-1"}},
         {"seq": 42, "kind": "expired"},
         {"seq": 43, "kind": "hologram", "conversation": "d-1", "beam": {"x": 1}}], "tail": 43}}"#;
-    let frame = Encoding::Json.decode_server(json.as_bytes(), &|_| None).unwrap();
-    let Some(ServerFrame::Push(Push::Items(push))) = frame else { panic!("{frame:?}") };
+    let frame = Encoding::Json.read_frame(json.as_bytes(), &|_| None).unwrap();
+    let Some(Frame::Push(Push::Items(push))) = frame else { panic!("{frame:?}") };
     assert_eq!(push.tail, 43);
     let [message, expired, later] = push.items.as_slice() else { panic!("{push:?}") };
     let ItemContent::Message { conversation, message } = &message.content else { panic!() };
     assert_eq!((conversation.as_str(), message.body.text()), ("d-1", Some("hi")));
-    assert_eq!(expired, &Item { seq: 42, content: ItemContent::Expired });
+    assert_eq!(expired, &build!(Item { seq: 42, content: ItemContent::Expired }));
     assert_eq!((later.seq, later.kind()), (43, "hologram"));
 }
 
@@ -288,10 +276,10 @@ fn a_reply_is_read_with_its_id_first_or_last() {
         r#"{"id":7,"ok":{"conversation":"c","seq":1,"at_ms":2,"duplicate":false}}"#,
         r#"{"ok":{"conversation":"c","seq":1,"at_ms":2,"duplicate":false},"id":7}"#,
     ] {
-        let asked = |id| (id == 7).then_some(OperationKind::Send);
-        let frame = Encoding::Json.decode_server(json.as_bytes(), &asked).unwrap();
-        assert!(matches!(frame, Some(ServerFrame::Reply { id: 7, .. })), "{frame:?}");
-        let frame = Encoding::Json.decode_server(json.as_bytes(), &|_| None).unwrap();
+        let asked = |id| (id == 7).then_some(RequestKind::Send);
+        let frame = Encoding::Json.read_frame(json.as_bytes(), &asked).unwrap();
+        assert!(matches!(frame, Some(Frame::Outcome(7, Ok(_)))), "{frame:?}");
+        let frame = Encoding::Json.read_frame(json.as_bytes(), &|_| None).unwrap();
         assert_eq!(frame, None);
     }
 }

@@ -1,38 +1,36 @@
 //! Converts protocol requests and responses into history events.
 
-use roost_protocol::added::{AddedAnswer, AddedOperation};
-use roost_protocol::request::SendMessage;
 use roost_protocol::{
-    AnyAnswer, AnyOperation, Body, CompactString, OkBody, Operation, Past, Retention, Target,
+    Body, CompactString, History, Message, Past, Request, Response, Retention, SendMessage, Target,
 };
 
 use crate::history::{Answer, Extras, Op};
 
 impl Op {
     /// The record of a request that this device of this user makes.
-    pub fn of(user: &str, device: &str, operation: &Operation) -> Self {
+    pub fn of(user: &str, device: &str, operation: &Request) -> Self {
         let (user, device) = (user.to_owned(), device.to_owned());
         match operation {
-            Operation::Connect(request) => {
+            Request::Connect(request) => {
                 Self::Connect { user, device, after: request.after, window: request.window }
             }
-            Operation::Send(message) => send(user, message, None),
-            Operation::Post(post) => send(user, &post.message, Some(&post.extras)),
-            Operation::Pull(request) => Self::Pull {
+            Request::Send(message) => send(user, message),
+            Request::Pull(request) => Self::Pull {
                 user,
                 after: request.after,
                 linearizable: request.linearizable,
                 applied: request.applied,
                 last: false,
             },
-            Operation::Ack(request) => Self::Ack { user, device, seq: request.seq },
-            Operation::History(request) if request.after.is_some() => Self::History {
-                user,
-                conversation: request.conversation.to_string(),
-                after: request.after.unwrap_or(0),
-                last: false,
-            },
-            Operation::CreateConversation(request) => {
+            Request::Ack(request) => Self::Ack { user, device, seq: request.seq },
+            Request::History(History { conversation, after: Some(after), thread, .. }) => {
+                let (conversation, after) = (conversation.to_string(), *after);
+                match *thread {
+                    Some(root) => Self::Thread { user, conversation, root, after },
+                    None => Self::History { user, conversation, after, last: false },
+                }
+            }
+            Request::CreateConversation(request) => {
                 let mut members = texts(&request.members);
                 members.retain(|member| *member != user);
                 members.insert(0, user.clone());
@@ -47,96 +45,75 @@ impl Op {
                     },
                 }
             }
-            Operation::AddMembers(request) => Self::AddMembers {
+            Request::AddMembers(request) => Self::AddMembers {
                 user,
                 conversation: request.conversation.to_string(),
                 members: texts(&request.members),
             },
-            Operation::RemoveMembers(request) => Self::RemoveMembers {
+            Request::RemoveMembers(request) => Self::RemoveMembers {
                 user,
                 conversation: request.conversation.to_string(),
                 members: texts(&request.members),
             },
-            Operation::Leave(request) => {
+            Request::Leave(request) => {
                 Self::Leave { user, conversation: request.conversation.to_string() }
             }
-            other => Self::change(user, other),
-        }
-    }
-
-    /// The record of a request of any protocol version.
-    pub fn of_any(user: &str, device: &str, operation: &AnyOperation) -> Self {
-        match operation {
-            AnyOperation::Released(operation, additions) => {
-                match (Self::of(user, device, operation), additions.thread) {
-                    (Self::History { user, conversation, after, .. }, Some(root)) => {
-                        Self::Thread { user, conversation, root, after }
-                    }
-                    (op, _) => op,
-                }
-            }
-            AnyOperation::Added(AddedOperation::Append(chunk)) => Self::Append {
+            Request::Append(chunk) => Self::Append {
                 conversation: chunk.conversation.to_string(),
                 seq: chunk.seq,
                 offset: chunk.offset,
                 body: chunk.body.clone(),
             },
-            AnyOperation::Added(AddedOperation::Partial(request)) => {
+            Request::Partial(request) => {
                 Self::Piece { conversation: request.conversation.to_string(), seq: request.seq }
             }
-            AnyOperation::Added(AddedOperation::Search(request)) => {
-                Self::Search { user: user.to_owned(), text: request.text.clone() }
-            }
-            AnyOperation::Added(other) => Self::Other { name: other.kind().as_str().to_owned() },
+            Request::Search(request) => Self::Search { user, text: request.text.clone() },
+            other => Self::change(user, other),
         }
     }
 
     /// The record of a request that may change what readers see of earlier messages.
-    fn change(user: String, operation: &Operation) -> Self {
+    fn change(user: String, operation: &Request) -> Self {
         match operation {
-            Operation::Edit(request) => Self::Edit {
+            Request::Edit(request) => Self::Edit {
                 user,
                 conversation: request.conversation.to_string(),
                 seq: request.seq,
                 client_id: request.client_id.to_string(),
-                body: text(&request.body),
+                body: request.body.as_ref().map(text).unwrap_or_default(),
             },
-            Operation::Recall(request) => Self::Recall {
+            Request::Recall(request) => Self::Recall {
                 user,
                 conversation: request.conversation.to_string(),
                 seq: request.seq,
             },
-            Operation::React(request) => Self::React {
+            Request::React(request) => Self::React {
                 user,
                 conversation: request.conversation.to_string(),
                 seq: request.seq,
                 reaction: request.reaction.to_string(),
                 on: request.on,
             },
-            Operation::SetRetention(request) => Self::SetRetention {
+            Request::SetRetention(request) => Self::SetRetention {
                 conversation: request.conversation.to_string(),
                 retention: request.retention,
             },
-            Operation::Ban(request) if request.on => Self::Ban {
+            Request::Ban(request) if request.on => Self::Ban {
                 conversation: request.conversation.to_string(),
                 member: request.user.to_string(),
             },
-            Operation::Arrange(request) if request.cleared_to.is_some() => Self::Clear {
+            Request::Arrange(request) if request.cleared_to.is_some() => Self::Clear {
                 user,
                 conversation: request.conversation.to_string(),
                 to: request.cleared_to.unwrap_or(0),
             },
-            Operation::ChangeConversation(request)
-                if request.terms.history == Some(Past::Joined) =>
-            {
+            Request::ChangeConversation(request) if request.terms.history == Some(Past::Joined) => {
                 Self::HidePast { conversation: request.conversation.to_string() }
             }
-            Operation::ChangeConversation(request) if request.terms.history.is_some() => {
+            Request::ChangeConversation(request) if request.terms.history.is_some() => {
                 Self::ShowPast { conversation: request.conversation.to_string() }
             }
-            Operation::SetRelation(request) => {
-                Self::Relate { user, other: request.user.to_string() }
-            }
+            Request::SetRelation(request) => Self::Relate { user, other: request.user.to_string() },
             other => Self::Other { name: other.kind().as_str().to_owned() },
         }
     }
@@ -144,87 +121,82 @@ impl Op {
 
 impl Answer {
     /// The record of a reply.
-    pub fn of(ok: &OkBody) -> Self {
+    pub fn of(ok: &Response) -> Self {
         match ok {
-            OkBody::Connected(connected) => Self::Connected {
+            Response::Connected(connected) => Self::Connected {
                 head: connected.head,
                 tail: connected.tail,
                 cursor: connected.cursor,
                 resumed: connected.resumed,
                 applied: connected.applied,
             },
-            OkBody::Sent(sent) => Self::Sent {
+            Response::Sent(sent) => Self::Sent {
                 conversation: sent.conversation.to_string(),
                 seq: sent.seq,
                 at_ms: sent.at_ms,
                 duplicate: sent.duplicate,
                 applied: sent.applied,
             },
-            OkBody::Page(page) => Self::Items {
+            Response::QueuePage(page) => Self::Items {
                 items: page.items.clone(),
                 head: page.head,
                 tail: page.tail,
                 more: page.more,
                 applied: page.applied,
             },
-            OkBody::Acked(acked) => Self::Acked { cursor: acked.cursor },
-            OkBody::History(page) => Self::Messages {
+            Response::Acked(acked) => Self::Acked { cursor: acked.cursor },
+            Response::HistoryPage(page) => Self::Messages {
                 messages: page.messages.clone(),
                 more: page.more,
                 applied: page.applied,
             },
-            OkBody::Created(created) => {
+            Response::Created(created) => {
                 Self::Created { conversation: created.conversation.to_string() }
             }
-            OkBody::Members(members) => Self::Members { count: members.members },
-            other => Self::Done { applied: other.applied() },
-        }
-    }
-
-    /// The record of a response of any protocol version.
-    pub fn of_any(answer: &AnyAnswer) -> Self {
-        match answer {
-            AnyAnswer::Released(ok) => Self::of(ok),
-            AnyAnswer::Added(AddedAnswer::Partial(text)) => {
-                Self::Text { offset: 0, body: text.body.clone() }
-            }
-            AnyAnswer::Added(AddedAnswer::Search(page)) => {
+            Response::MembersCount(members) => Self::Members { count: members.members },
+            Response::PartialText(text) => Self::Text { offset: 0, body: text.body.clone() },
+            Response::SearchPage(page) => {
                 let hits = page.hits.iter();
                 let hits = hits.map(|hit| (hit.conversation.to_string(), hit.message.clone()));
                 Self::Hits { hits: hits.collect(), applied: page.applied }
             }
-            AnyAnswer::Added(_) => Self::Done { applied: 0 },
+            other => Self::Done { applied: other.applied() },
         }
     }
+}
+
+/// The record of the fields that a send and a message have besides the body.
+macro_rules! extras_of {
+    ($message:ident) => {
+        Extras {
+            content_type: $message.content_type.as_deref().map(str::to_owned),
+            reply_to: $message.reply_to,
+            mentions: texts(&$message.mentions),
+            data: $message
+                .data
+                .iter()
+                .map(|(name, value)| (name.to_string(), value.to_string()))
+                .collect(),
+            silent: $message.silent,
+            thread: $message.thread,
+            streaming: $message.streaming,
+        }
+    };
 }
 
 impl Extras {
     /// The record of a message's fields besides its body.
-    pub(crate) fn of(content_type: Option<&str>, extras: Option<&roost_protocol::Extras>) -> Self {
-        let content_type = content_type.map(str::to_owned);
-        let Some(extras) = extras else { return Self { content_type, ..Self::default() } };
-        let data = extras.data.iter().map(|(name, value)| (name.to_string(), value.to_string()));
-        Self {
-            content_type,
-            reply_to: extras.reply_to,
-            mentions: texts(&extras.mentions),
-            data: data.collect(),
-            silent: extras.silent,
-            ..Self::default()
-        }
+    pub(crate) fn of(message: &Message) -> Self {
+        extras_of!(message)
     }
 }
 
-fn send(user: String, message: &SendMessage, extras: Option<&roost_protocol::Extras>) -> Op {
+fn send(user: String, message: &SendMessage) -> Op {
     let (conversation, to) = match &message.target {
         Target::Conversation(id) => (Some(id.to_string()), None),
         Target::User(user) => (None, Some(user.to_string())),
     };
-    let extras = Extras {
-        thread: message.body.wanted_thread(),
-        streaming: message.body.wants_streaming(),
-        ..Extras::of(message.content_type.as_deref(), extras)
-    };
+    let extras = extras_of!(message);
     Op::Send {
         user,
         client_id: message.client_id.to_string(),

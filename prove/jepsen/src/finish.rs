@@ -5,9 +5,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use reqwest::{Method, StatusCode};
 use roost_checker::{Answer, Op};
-use roost_client::protocol::reply::HistoryPage;
-use roost_client::protocol::request::History;
-use roost_client::protocol::{Item, Message, OkBody};
+use roost_client::protocol::{History, HistoryPage, Item, Message, Response, build};
 use roost_client::{Calls as _, Connection, Transport};
 use serde_json::Value;
 
@@ -101,13 +99,11 @@ async fn read_groups(shared: &Shared, node: u64) -> anyhow::Result<()> {
                 last: true,
             };
             let ticket = shared.recorder.invoke(READER, node, op);
-            let request = History {
+            let request = build!(History {
                 conversation: group.id.as_str().into(),
-                before: None,
                 after: Some(after),
-                limit: Some(500),
-                applied: None,
-            };
+                limit: Some(500)
+            });
             let page = connection.history(request).await?;
             let last = page.messages.last().map(|message: &Message| message.seq);
             let more = page.more;
@@ -135,13 +131,13 @@ async fn read_history(shared: &Shared, node: u64, id: &str) -> anyhow::Result<()
         let (status, page) = shared.cluster.request(node, Method::GET, &path, None).await?;
         let page = if status == StatusCode::NOT_FOUND {
             // Record an empty history; the checker then requires a cause.
-            HistoryPage { messages: Vec::new(), more: false, applied: 0 }
+            build!(HistoryPage { more: false, applied: 0 })
         } else {
             ensure!(status.is_success(), "{status}: {page}");
             serde_json::from_value(page)?
         };
         let last = page.messages.last().map(|message| message.seq).filter(|_| page.more);
-        shared.recorder.ok(ticket, Answer::of(&OkBody::History(page)));
+        shared.recorder.ok(ticket, Answer::of(&Response::HistoryPage(page)));
         let Some(last) = last else { return Ok(()) };
         after = last;
     }

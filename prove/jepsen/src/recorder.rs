@@ -166,11 +166,9 @@ fn abbreviate_event(event: &mut Event) {
     };
     for message in messages {
         if let Some(text) = message.body.text() {
-            message.body =
-                Body::from(abbreviate(text)).sent_with(message.files().to_vec(), message.status());
+            message.body = Body::from(abbreviate(text));
         }
-        let data = message.more.iter_mut().flat_map(|more| more.extras.data.values_mut());
-        data.for_each(|value| *value = abbreviate(value).into());
+        message.data.values_mut().for_each(|value| *value = abbreviate(value).into());
     }
 }
 

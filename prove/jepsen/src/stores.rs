@@ -16,15 +16,17 @@ use anyhow::{Context as _, bail};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
-use roost_storage::command::{Actor, Attempt, Batch, Command, Target};
+use roost_storage::command::{Actor, Attempt, Batch, Command};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::devices::DeviceKind;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::engine::{self, Engine, EngineKind, Goal};
 use roost_storage::fs::Disk;
 use roost_storage::fs::real::RealDisk;
 use roost_storage::fs::sim::SimDisk;
-use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceId, DeviceKind, LogPosition, Retention, UserId,
-};
+use roost_storage::messages::Target;
+use roost_storage::model::{ConversationId, DeviceId, LogPosition, UserId};
+use roost_storage::retention::Retention;
 use roost_storage::store::{AppliedState, Payload, SledStore, Store, StoreOptions};
 use roost_storage::{Fault, codec};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::ValueEnum as _;
 use parking_lot::Mutex;
-use roost_client::protocol::{AnyKind, AnyOperation, ConversationKind, Operation, Retention};
+use roost_client::protocol::{ConversationKind, Request, RequestKind, Retention};
 
 use crate::nemesis::Kind;
 
@@ -39,47 +39,36 @@ const BACKEND: [&str; 15] = [
 ];
 
 /// A separately counted form of an operation, and its predicate.
-type Form = (&'static str, fn(&Operation) -> bool);
+type Form = (&'static str, fn(&Request) -> bool);
 
-const FORMS: [Form; 9] = [
-    (
-        "send into a thread",
-        |it| matches!(it, Operation::Post(it) if it.message.body.wanted_thread().is_some()),
-    ),
-    ("send a streamed reply", |it| matches!(it, Operation::Send(it) if it.body.wants_streaming())),
-    ("send with data", |it| matches!(it, Operation::Post(it) if !it.extras.data.is_empty())),
-    (
-        "send with mentions",
-        |it| matches!(it, Operation::Post(it) if !it.extras.mentions.is_empty()),
-    ),
-    ("send as a reply", |it| matches!(it, Operation::Post(it) if it.extras.reply_to.is_some())),
-    ("send with a lifetime", |it| match it {
-        Operation::Send(message) => message.ttl_ms.is_some(),
-        Operation::Post(post) => post.message.ttl_ms.is_some(),
-        _ => false,
-    }),
+const FORMS: [Form; 10] = [
+    ("send into a thread", |it| matches!(it, Request::Send(it) if it.thread.is_some())),
+    ("send a streamed reply", |it| matches!(it, Request::Send(it) if it.streaming)),
+    ("send with data", |it| matches!(it, Request::Send(it) if !it.data.is_empty())),
+    ("send with mentions", |it| matches!(it, Request::Send(it) if !it.mentions.is_empty())),
+    ("send as a reply", |it| matches!(it, Request::Send(it) if it.reply_to.is_some())),
+    ("send with a lifetime", |it| matches!(it, Request::Send(it) if it.ttl_ms.is_some())),
+    (READ_THREAD, |it| matches!(it, Request::History(it) if it.thread.is_some())),
     (
         "create a channel",
-        |it| matches!(it, Operation::CreateConversation(it) if it.kind == ConversationKind::Channel),
+        |it| matches!(it, Request::CreateConversation(it) if it.kind == ConversationKind::Channel),
     ),
     ("retention by time", |it| matches!(retention(it), Some(Retention::Ttl { .. }))),
     ("retention until delivered", |it| retention(it) == Some(Retention::UntilDelivered)),
 ];
 
-fn retention(operation: &Operation) -> Option<Retention> {
+fn retention(operation: &Request) -> Option<Retention> {
     match operation {
-        Operation::CreateConversation(request) => request.retention,
-        Operation::SetRetention(request) => Some(request.retention),
+        Request::CreateConversation(request) => request.retention,
+        Request::SetRetention(request) => Some(request.retention),
         _ => None,
     }
 }
 
 /// The names under which a request is counted.
-pub(crate) fn names(request: &AnyOperation) -> Vec<&'static str> {
-    let name = request.kind().as_str();
-    let AnyOperation::Released(operation, additions) = request else { return vec![name] };
-    let forms = FORMS.iter().filter(|(_, is)| is(operation)).map(|(name, _)| *name);
-    forms.chain(additions.thread.map(|_| READ_THREAD)).chain([name]).collect()
+pub(crate) fn names(request: &Request) -> Vec<&'static str> {
+    let forms = FORMS.iter().filter(|(_, is)| is(request)).map(|(name, _)| *name);
+    forms.chain([request.kind().as_str()]).collect()
 }
 
 /// The operations that were issued, and how often each succeeded.
@@ -102,11 +91,9 @@ impl OperationCounts {
     /// The round's coverage gaps by category, given the faults that were selected and those actually injected.
     pub(crate) fn gaps(&self, selected: &[Kind], made: &[Kind]) -> Vec<Gap> {
         let issued = self.0.lock();
-        let mut all: Vec<&str> = AnyKind::all().map(AnyKind::as_str).collect();
-        let mut seen = std::collections::BTreeSet::new();
-        all.retain(|name| seen.insert(*name));
+        let mut all: Vec<&str> = RequestKind::ALL.iter().map(|kind| kind.as_str()).collect();
         all.extend(FORMS.iter().map(|(name, _)| *name).chain(BACKEND));
-        all.extend([READ_THREAD, RECEIVE_CHUNK, FIND]);
+        all.extend([RECEIVE_CHUNK, FIND]);
         let operations = |successes: Option<&u64>| {
             let names = all.iter().filter(|name| issued.get(**name) == successes);
             names.map(|name| (*name).to_owned()).collect()

@@ -25,7 +25,6 @@ tokio::task_local! {
 
 /// A fault that a test injects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Injected {
     /// The job panics, and again after each restart.
     Panic,

@@ -17,7 +17,6 @@ const PROBATION: (Duration, Duration) = (Duration::from_secs(60), Duration::from
 
 /// A job's status.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct JobStatus {
     /// Its name.
     pub name: String,
@@ -33,7 +32,6 @@ pub struct JobStatus {
 
 /// A job problem that needs an operator's attention.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum JobProblem {
     /// It keeps failing, for this reason.
     #[error("keeps failing: {0}")]

@@ -24,7 +24,6 @@ impl Replica {
     ///
     /// # Errors
     /// The disk has no space for another log file, or the node has stopped.
-    #[doc(hidden)]
     pub async fn seal_log(&self) -> io::Result<()> {
         let (store, log, (done, sealed)) =
             (self.store.clone(), self.log.clone(), oneshot::channel());
@@ -42,7 +41,6 @@ impl Replica {
     ///
     /// # Errors
     /// The node has stopped.
-    #[doc(hidden)]
     pub async fn purge_sealed_log(&self, is_forced: bool) -> io::Result<bool> {
         let upto = self.log.last_sealed();
         *self.erasing.lock() = ErasureRequest { upto, is_forced };

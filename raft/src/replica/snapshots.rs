@@ -14,7 +14,6 @@ use crate::snapshot::{Offer, Outgoing};
 /// How long a majority may take to confirm the leader.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 
-#[doc(hidden)]
 impl Replica {
     /// The outgoing transfers.
     pub fn outgoing(&self) -> &Outgoing {

@@ -16,7 +16,6 @@ pub(super) struct DiskState {
 
 impl Replica {
     /// The node's supervisor. The jobs of this group stop with the replica.
-    #[doc(hidden)]
     pub fn jobs(&self) -> &Jobs {
         &self.jobs
     }

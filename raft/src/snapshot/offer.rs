@@ -14,7 +14,6 @@ const TAG: u32 = 100;
 
 /// The sender's description of its state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Offer {
     /// The size of its store.
     pub store_bytes: u64,

@@ -27,7 +27,6 @@ const MIN_CHUNK_BYTES: usize = 32 * 1024;
 
 /// The consumer of a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Recipient {
     /// A peer.
     Node(NodeId),
@@ -37,7 +36,6 @@ pub enum Recipient {
 
 /// A transfer's progress.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct Progress {
     pub to: Recipient,
     /// The bytes so far.
@@ -204,7 +202,6 @@ impl Outgoing {
     }
 
     /// Closes the transfers whose short lease has ended, for an erasure that waits for them.
-    #[doc(hidden)]
     pub fn expire_early(&self) {
         self.expire(true, |_, _| false);
     }

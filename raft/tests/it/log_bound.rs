@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use roost_raft::types::NodeId;
 use roost_raft::{Replica, ReplicaOptions, host};
-use roost_storage::command::{Attempt, Command, Target};
+use roost_storage::command::{Attempt, Command};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::log::{Log, LogOptions};
+use roost_storage::messages::Target;
 use roost_storage::store::{Store, StoreOptions};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};

@@ -12,11 +12,12 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use roost_generator::{Burst, Generator, Kind, Options, Rng, seed_from_env};
-use roost_storage::command::{Command, Revision};
-use roost_storage::limits::{EXPIRED_KEPT_MS, MAX_PAGE};
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{ConversationId, Message, UserId};
-use roost_storage::store::{ExpirySearch, HistoryRange, NEWEST_VERSION, ReleaseSearch, View};
+use roost_storage::command::Command;
+use roost_storage::limits::MAX_PAGE;
+use roost_storage::messages::{HistoryRange, Message, PostRequest, Revision};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::retention::{EXPIRED_KEPT_MS, ExpirySearch, ReleaseSearch};
+use roost_storage::store::{NEWEST_VERSION, View};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::node::{DAY_MS, Node, StopMode};

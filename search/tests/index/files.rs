@@ -269,8 +269,7 @@ fn a_worker_lets_changes_gather_until_a_search_or_until_there_are_many() {
     node.disable();
     node.send("ann", "bob", ["first"]);
     let (index, store) = (Arc::clone(&node.index), Arc::clone(&node.store));
-    let mut options = Options::default();
-    options.gather_for = Duration::MAX;
+    let options = Options { gather_for: Duration::MAX, ..Options::default() };
     let _worker = Worker::start(Arc::clone(&index), store, node.folder(), options).unwrap();
     let await_pause = |messages| {
         let deadline = Instant::now() + Duration::from_secs(120);

@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use roost_search::{FindError, Hit, Index, Indexer, Options, Position, Query, Request};
 use roost_storage::codec;
-use roost_storage::command::{Attempt, Batch, Command, Outcome, Revision, Target};
+use roost_storage::command::{Attempt, Batch, Command, Outcome};
 use roost_storage::engine::Engine;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk as _, OpenMode};
+use roost_storage::messages::{Revision, Target};
 use roost_storage::model::{ConversationId, LogPosition, UserId};
 use roost_storage::store::{NEWEST_VERSION, Payload, Store, StoreOptions};
 use tempfile::TempDir;

@@ -15,7 +15,6 @@ pub const REVOKE_LOGOUT_KEYS_PATH: &str = "/v1/revocations/logout-keys";
 
 /// Credentials were revoked.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Revocation {
     /// Those issued until this time are refused, in milliseconds since the Unix epoch.
     pub revoked_at_ms: u64,

@@ -1,8 +1,7 @@
 //! HTTP API types for deleting users and exporting their data.
 
-use roost_protocol::CompactString;
-use roost_protocol::current::{ConversationSummary, DeviceKind, Message, Profile, Relation};
 use roost_protocol::schema::{Id, Seq};
+use roost_protocol::{CompactString, ConversationSummary, DeviceKind, Message, Profile, Relation};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -17,7 +17,6 @@ pub const FILE_DELETED: &str = "the file was deleted";
 
 /// Where a download continues.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
-#[non_exhaustive]
 pub struct BackupOffset {
     /// The bytes received so far; 0 begins a new backup.
     #[serde(default)]
@@ -43,7 +42,6 @@ pub const HOLD_MS: u64 = 120_000;
 /// The files that a running backup needs, by the log entries that completed them. By default, all.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct BackupHold {
     /// For an incremental backup: the index of the entry that it follows.
     pub after: Option<u64>,

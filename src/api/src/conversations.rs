@@ -2,19 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use roost_protocol::CompactString;
-use roost_protocol::current::{ConversationKind, Retention, Role, Terms};
 use roost_protocol::schema::{
     Base64, ClientId, ContentType, Data, Id, Key, LabelText, Labels, Mentions, Name, PageLimit,
     Picture, Seq, Text, Users,
 };
+use roost_protocol::{CompactString, ConversationKind, Retention, Role, Terms};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::PathTemplate;
-pub use crate::released::{
-    Conversation, ConversationChange, MessageChange, NewConversation, NewMessage,
-};
 
 pub const CONVERSATIONS_PATH: &str = "/v1/conversations";
 pub const CONVERSATION_PATH: PathTemplate<1> = PathTemplate::new("/v1/conversations/{id}");
@@ -37,7 +33,6 @@ pub const READERS_PATH: PathTemplate<2> =
 /// A conversation to create.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = NewConversation)]
-#[non_exhaustive]
 pub struct CreateRequest {
     /// Its owner, who can remove members and delete the history. Unless it is `managed`, the first of `members` by default.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,7 +89,6 @@ pub struct CreateRequest {
 /// A conversation and its members.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = Conversation)]
-#[non_exhaustive]
 pub struct ConversationDetails {
     /// Its ID.
     #[schema(value_type = Id)]
@@ -174,7 +168,6 @@ pub struct Membership {
 /// A change to a conversation. Omitted fields stay; an empty string clears one.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = ConversationChange)]
-#[non_exhaustive]
 pub struct ChangeRequest {
     /// Changes it only if it still has this version. Otherwise the response has `done: false`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -242,7 +235,6 @@ pub struct NotificationsChange {
 /// A message to send. It has either `body` or `body_base64`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = NewMessage)]
-#[non_exhaustive]
 pub struct SendRequest {
     /// The member on whose behalf it is sent. That of a `system` message need not be a member, and is `system` by default.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -301,13 +293,12 @@ pub struct SendRequest {
     /// Its files, which the sender uploaded or can see. With any, the body may be left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 10)]
-    pub files: Vec<roost_protocol::current::FileRef>,
+    pub files: Vec<roost_protocol::FileRef>,
 }
 
 /// A change to a message: its body, its data, or both. Omitted fields stay.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = MessageChange)]
-#[non_exhaustive]
 pub struct EditRequest {
     /// The new body. It finishes a message that is streaming.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -342,7 +333,6 @@ pub struct EditRequest {
 
 /// A message was edited.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct MessageEdited {
     /// A node that applied this log index shows the change.
     pub applied: u64,
@@ -377,7 +367,6 @@ pub struct MembersQuery {
 /// Which of a message's readers or non-readers to list.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct ReadersQuery {
     /// List those who have not read it.
     #[serde(default)]

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use roost_protocol::CompactString;
-use roost_protocol::current::{ConversationKind, OnlineDevice, Profile, Terms};
 use roost_protocol::schema::{Data, Id, PageLimit};
+use roost_protocol::{CompactString, ConversationKind, OnlineDevice, Profile, Terms};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

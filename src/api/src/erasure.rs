@@ -5,13 +5,11 @@ use utoipa::ToSchema;
 
 pub const ERASURE_PATH: &str = "/v1/erasure";
 /// What a pass on a full disk waits for.
-#[doc(hidden)]
 pub const WAITING_FOR_SPACE: &str = "disk space";
 
 /// The erasure setting of the whole cluster.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ErasureSettings {
     /// How long recalled, expired and deleted text may stay in a node's files: from 10 minutes to 365 days.
     pub deadline_ms: u64,
@@ -19,7 +17,6 @@ pub struct ErasureSettings {
 
 /// One node's erasure. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ErasureStatus {
     /// The node that answers.
     pub node: u64,

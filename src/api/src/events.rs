@@ -1,8 +1,7 @@
 //! HTTP API types for the event feed, from which backends read all changes in order.
 
-use roost_protocol::CompactString;
-use roost_protocol::current::{Message, Reacted, ReadMarker, Recalled, Relation};
 use roost_protocol::schema::{Id, ItemMessage, PageLimit};
+use roost_protocol::{CompactString, Message, Reacted, ReadMarker, Recalled, Relation};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -9,7 +9,6 @@ pub const FILE_STORE_REPAIR_PATH: &str = "/v1/file-store/repair";
 
 /// A change of the file store setting. Omitted fields are unchanged.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileStoreChange {
     /// `s3://BUCKET/PREFIX`, or `disk` to bring all files back.
     pub to: Option<String>,
@@ -24,7 +23,6 @@ pub struct FileStoreChange {
 
 /// The setting, and where the files are.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileStore {
     /// `s3://BUCKET/PREFIX` or `disk`.
     pub to: String,
@@ -57,7 +55,6 @@ pub struct FileStore {
 
 /// Options for checking the bucket's objects against the file records.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
-#[non_exhaustive]
 pub struct FileStoreCheckQuery {
     /// The previous page's `next`.
     pub after: Option<String>,
@@ -68,7 +65,6 @@ pub struct FileStoreCheckQuery {
 
 /// A page of the comparison. An object's name begins with its file's ID.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileStoreCheck {
     /// How many objects are as expected.
     pub intact: u64,
@@ -83,7 +79,6 @@ pub struct FileStoreCheck {
 
 /// Which objects to repair, and from where.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileStoreRepair {
     /// The backups: a directory on this node, or `s3://BUCKET/PREFIX`. By default, the schedule's.
     pub backups: Option<String>,
@@ -96,7 +91,6 @@ pub struct FileStoreRepair {
 
 /// A page of a repair.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileStoreRepaired {
     /// The objects that were written again.
     pub repaired: Vec<String>,

@@ -1,8 +1,7 @@
 //! Uploads, downloads and signed URLs.
 
-use roost_protocol::CompactString;
-use roost_protocol::current::Attachment;
 use roost_protocol::schema::{ClientId, Id, PageLimit, Seq};
+use roost_protocol::{Attachment, CompactString};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -19,7 +18,6 @@ pub const UPLOAD_PATH: PathTemplate<1> = PathTemplate::new("/v1/uploads/{id}");
 
 /// The metadata of an upload.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
-#[non_exhaustive]
 pub struct NewFile {
     /// Its name, of at most 255 bytes. In a form, the default is the field's file name.
     #[param(value_type = Option<String>)]
@@ -48,7 +46,6 @@ pub struct NewFile {
 
 /// A file that is stored on a majority of the nodes. Send it within a day, or it is deleted.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Uploaded {
     /// The file.
     pub file: Attachment,
@@ -63,7 +60,6 @@ impl From<Attachment> for Uploaded {
 /// The message, conversation or profile through which a reader may access a file. Without one, a user reads only its own
 /// unsent files.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams, ToSchema)]
-#[non_exhaustive]
 pub struct FilePlace {
     /// The conversation of a message that has the file; or, without `seq`, whose picture it is.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -92,7 +88,6 @@ pub struct FilePlace {
 
 /// A requested file, with the context that grants access to it.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct WantedFile {
     /// The file's ID.
     #[schema(value_type = String)]
@@ -104,7 +99,6 @@ pub struct WantedFile {
 
 /// The files to get URLs for.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct WantedUrls {
     /// At most 100.
     pub files: Vec<WantedFile>,
@@ -112,7 +106,6 @@ pub struct WantedUrls {
 
 /// URLs that need no token.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileUrls {
     /// One for each file, in their order, relative to any node; `null` where the caller cannot read the file.
     pub urls: Vec<Option<String>>,
@@ -122,7 +115,6 @@ pub struct FileUrls {
 
 /// The query of a signed URL.
 #[derive(Debug, Clone, Deserialize, IntoParams)]
-#[non_exhaustive]
 pub struct Signed {
     /// The signed grant from `POST /v1/file-urls`.
     pub grant: String,
@@ -130,7 +122,6 @@ pub struct Signed {
 
 /// Which version of a part a backup needs.
 #[derive(Debug, Clone, Deserialize, IntoParams)]
-#[non_exhaustive]
 pub struct PartChecksum {
     /// Its XXH3-128, in hexadecimal.
     pub checksum: String,
@@ -144,7 +135,6 @@ pub struct PartChecksum {
 
 /// A node's file replication status.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileCheck {
     /// The cluster's files.
     pub files: u64,
@@ -161,7 +151,6 @@ pub struct FileCheck {
 /// Selects files by owner.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct FileOwner {
     /// For a backend: the user who uploaded them.
     #[param(value_type = Option<Id>)]
@@ -171,7 +160,6 @@ pub struct FileOwner {
 /// Which files to list. A user gets its own, and a backend by default all.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct FilesQuery {
     /// For a backend: only those that this user uploaded.
     #[param(value_type = Option<Id>)]
@@ -189,7 +177,6 @@ pub struct FilesQuery {
 /// A file's lifecycle state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum FileState {
     /// Not all of its bytes have arrived.
     #[default]
@@ -202,7 +189,6 @@ pub enum FileState {
 
 /// A file in a list.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StoredFile {
     /// The file.
     pub file: Attachment,
@@ -224,7 +210,6 @@ pub struct StoredFile {
 
 /// A page of files.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FilesPage {
     /// The files.
     pub files: Vec<StoredFile>,
@@ -237,7 +222,6 @@ pub struct FilesPage {
 
 /// File storage usage of one user, or of all users.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileUsage {
     /// The number of files.
     pub files: u64,
@@ -251,7 +235,6 @@ pub struct FileUsage {
 
 /// A user's own quota.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FileQuota {
     /// In bytes; `null` returns to the setting `file_quota`.
     #[serde(deserialize_with = "Option::deserialize")]

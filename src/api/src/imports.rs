@@ -8,9 +8,10 @@ mod export;
 
 use std::collections::BTreeMap;
 
-use roost_protocol::CompactString;
-use roost_protocol::current::{ConversationKind, Profile, RelationsPage, Retention, Role, Terms};
 use roost_protocol::schema::{Data, PageLimit};
+use roost_protocol::{
+    CompactString, ConversationKind, Profile, RelationsPage, Retention, Role, Terms,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -38,7 +39,6 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 /// An idempotent batch of an import, with at most 100 list entries in total.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportRequest {
     /// Users. An existing profile stays.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -59,7 +59,6 @@ pub struct ImportRequest {
 
 /// A user to import.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportUser {
     /// Its ID.
     pub id: String,
@@ -76,7 +75,6 @@ pub struct ImportUser {
 
 /// A user's restrictions.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportRestrictions {
     /// Whether it is suspended.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -103,7 +101,6 @@ pub struct ImportRestrictions {
 
 /// A user's relation to another.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportRelation {
     /// The user.
     pub user: String,
@@ -128,7 +125,6 @@ pub struct ImportRelation {
 
 /// Names a conversation without its ID.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportSource {
     /// Its type.
     pub kind: ConversationKind,
@@ -142,7 +138,6 @@ pub struct ImportSource {
 
 /// The next messages and members of a conversation. It is ignored unless the import is at `after` and `after_hash`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportPart {
     /// Which conversation.
     pub source: ImportSource,
@@ -180,7 +175,6 @@ pub struct ImportPart {
 
 /// A message with its own time. The other fields are those of `send`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportMessage {
     /// It need not be a member.
     pub sender: String,
@@ -231,7 +225,6 @@ pub struct ImportMessage {
 
 /// A reaction to a message.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportReaction {
     /// An emoji, or the application's own word.
     pub reaction: String,
@@ -241,7 +234,6 @@ pub struct ImportReaction {
 
 /// A conversation's own fields.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportDescription {
     /// When it was created, in milliseconds since the Unix epoch.
     pub created_at_ms: u64,
@@ -269,7 +261,6 @@ pub struct ImportDescription {
 
 /// A member with its positions and preferences.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportMember {
     /// The user.
     pub user: String,
@@ -322,7 +313,6 @@ pub struct ImportMember {
 /// members. `opening`: it takes members. `done`: its import has ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ImportStage {
     #[default]
     Absent,
@@ -334,7 +324,6 @@ pub enum ImportStage {
 
 /// A conversation's import progress.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportState {
     pub stage: ImportStage,
     /// The conversation's ID, unless it is absent.
@@ -372,7 +361,6 @@ pub struct ImportState {
 
 /// The states of some imports.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportStates {
     pub imports: Vec<ImportState>,
     /// The next page's `after`, if there may be more.
@@ -383,7 +371,6 @@ pub struct ImportStates {
 /// Which unfinished imports to list.
 #[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct ImportsQuery {
     /// The previous page's `next`.
     pub after: Option<String>,
@@ -396,7 +383,6 @@ pub struct ImportsQuery {
 
 /// A pre-import query, with at most 100 list entries in total.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportLookup {
     #[serde(default, skip_serializing_if = "is_default")]
     pub users: Vec<String>,
@@ -421,7 +407,6 @@ pub struct ImportLookup {
 
 /// What a lookup found, in the order of its lists.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportFacts {
     pub users: Vec<ImportUserFacts>,
     pub conversations: Vec<ImportState>,
@@ -450,7 +435,6 @@ pub struct ImportFacts {
 
 /// A user's state in the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ImportUserFacts {
     /// Whether an import refuses it as deleted.
     pub deleted: bool,

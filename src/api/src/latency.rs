@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 
 /// What a node has measured of its links and its disk, and whether `peer_latency` fits that.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Latency {
     /// Its `peer_latency`, in milliseconds.
     pub expected_ms: u64,
@@ -28,7 +27,6 @@ pub struct Latency {
 
 /// The round-trip time to a peer, and the values that the peer reports.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PeerLatency {
     /// The round trip to it, in milliseconds.
     pub round_trip_ms: f64,

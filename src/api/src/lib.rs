@@ -38,7 +38,6 @@ pub mod push;
 pub mod wechat;
 mod latency;
 mod warning;
-mod released;
 
 pub use common::{Deleted, ErrorResponse, Freshness, Removed};
 pub use latency::{Latency, PeerLatency};

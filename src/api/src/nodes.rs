@@ -49,7 +49,6 @@ impl NodeAdded {
 
 /// A member's role after a promotion or demotion.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct RoleChanged {
     /// Its ID.
     #[schema(minimum = 1)]

@@ -6,7 +6,6 @@ use utoipa::openapi::ObjectBuilder;
 
 use crate::PathTemplate;
 use crate::common::one_of;
-pub use crate::released::Policies;
 
 pub const POLICIES_PATH: &str = "/v1/policies";
 pub const PRESET_PATH: PathTemplate<1> = PathTemplate::new("/v1/policies/presets/{name}");
@@ -19,7 +18,6 @@ pub const DEFAULT_BYTES_PER_DAY: u64 = 64 * 1024 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 #[schema(as = Policies)]
-#[non_exhaustive]
 pub struct PolicySet {
     /// With whom a user may begin a direct conversation.
     pub direct: Whom,
@@ -148,7 +146,6 @@ impl PolicySet {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = DirectoryPolicy)]
-#[non_exhaustive]
 pub enum Directory {
     /// Only backends list users.
     #[default]
@@ -166,7 +163,6 @@ fn contact_requests() -> ObjectBuilder {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RecipientPolicy)]
-#[non_exhaustive]
 pub enum Recipients {
     /// Naming a user creates it.
     #[default]
@@ -239,7 +235,6 @@ pub enum PushTokens {
 /// With `members`, a non-member gets the errors for a conversation that does not exist. The default is `anyone`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum GroupVisibility {
     /// A non-member gets `not_a_member`.
     #[default]

@@ -16,7 +16,6 @@ pub const SENDER_KEY_PATH: PathTemplate<1> = PathTemplate::new("/v1/push/{name}/
 /// The push service that a sender speaks to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum SenderKind {
     /// Browsers.
     WebPush,

@@ -1,6 +1,6 @@
 //! HTTP API types for users' queue limits, and for dry runs of limit and retention changes.
 
-use roost_protocol::current::Retention;
+use roost_protocol::Retention;
 use roost_protocol::schema::Id;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};

@@ -1,8 +1,7 @@
 //! HTTP API types for abuse reports, which users file and moderators review.
 
-use roost_protocol::CompactString;
-use roost_protocol::current::Message;
 use roost_protocol::schema::{Id, PageLimit, Reason};
+use roost_protocol::{CompactString, Message};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -13,7 +13,6 @@ pub const SEARCH_REBUILD_PATH: &str = "/v1/search/rebuild";
 /// A search of what one user can see, or of everything. Unknown fields are refused, since one may be a misspelled `user`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SearchRequest {
     /// Terms that must all occur. Quotes mark a phrase, and a trailing `*` a prefix.
     #[schema(value_type = SearchText)]
@@ -62,7 +61,6 @@ fn not_null<'de, D: Deserializer<'de>>(from: D) -> Result<Option<CompactString>,
 
 /// The cluster's setting for search.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SearchSettings {
     /// Whether the nodes keep an index and answer searches.
     pub enabled: bool,
@@ -70,7 +68,6 @@ pub struct SearchSettings {
 
 /// A node's search index.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SearchStatus {
     /// The node that answers.
     pub node: u64,
@@ -101,7 +98,6 @@ pub struct SearchStatus {
 /// build waits for disk space. `failed`: it could not be written, and is tried again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum SearchState {
     /// There is no index.
     #[default]

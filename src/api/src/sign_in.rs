@@ -1,6 +1,6 @@
 //! Sign-in for people, through an OpenID Connect provider or an invitation.
 
-use roost_protocol::current::DeviceKind;
+use roost_protocol::DeviceKind;
 use roost_protocol::schema::{Id, PageLimit};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -22,7 +22,6 @@ pub const PEOPLE_PATH: &str = "/v1/people";
 
 /// How people sign in.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SignInSettings {
     /// The address at which people reach Roost, without a path.
     #[schema(examples("https://chat.example.org"))]
@@ -36,7 +35,6 @@ pub struct SignInSettings {
 
 /// An OpenID Connect provider, and whom it admits.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SignInProvider {
     /// Its `issuer`.
     pub issuer: String,
@@ -63,7 +61,6 @@ pub struct SignInProvider {
 
 /// The settings in force.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SignInStatus {
     /// The settings, with their defaults.
     pub settings: SignInSettings,
@@ -75,7 +72,6 @@ pub struct SignInStatus {
 
 /// What a page needs before anybody has signed in.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SignInOptions {
     /// The configured address. A sign-in at the provider must start there.
     #[schema(required)]
@@ -91,7 +87,6 @@ pub struct SignInOptions {
 
 /// A sign-in to start.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct NewSignIn {
     /// The page to which the provider returns.
     #[serde(default)]
@@ -105,7 +100,6 @@ pub struct NewSignIn {
 
 /// A sign-in that has started. The page keeps `state` and `verifier` in its tab.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StartedSignIn {
     /// The provider's address to open.
     pub url: String,
@@ -117,7 +111,6 @@ pub struct StartedSignIn {
 
 /// A provider's `code` with its `verifier`, or an `invitation`.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SignInProof {
     /// The page that signs in. An invitation only opens the chat.
     #[serde(default)]
@@ -140,7 +133,6 @@ pub struct SignInProof {
 
 /// A person who has signed in.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SignedIn {
     /// The user.
     #[schema(value_type = Id)]
@@ -155,7 +147,6 @@ pub struct SignedIn {
 
 /// People to invite: `people`, or `csv_base64`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct NewInvitations {
     /// The people.
     #[serde(default)]
@@ -181,7 +172,6 @@ pub struct NewInvitations {
 
 /// A person to invite.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Invitee {
     /// The user ID.
     #[schema(value_type = Id)]
@@ -192,7 +182,6 @@ pub struct Invitee {
 
 /// Invitations, in the order of the request.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Invitations {
     /// The invitations.
     pub invitations: Vec<Invitation>,
@@ -205,7 +194,6 @@ pub struct Invitations {
 
 /// A user to whose messages an invitation would give access.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ExistingUser {
     /// The user ID.
     #[schema(value_type = Id)]
@@ -218,7 +206,6 @@ pub struct ExistingUser {
 
 /// A link that signs one device in, once.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 #[schema(as = PersonInvitation)]
 pub struct Invitation {
     /// The user.
@@ -237,7 +224,6 @@ pub struct Invitation {
 
 /// The caller's devices.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct OwnDevices {
     /// The devices, by ID.
     pub devices: Vec<OwnDevice>,
@@ -245,7 +231,6 @@ pub struct OwnDevices {
 
 /// One of the caller's devices.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct OwnDevice {
     /// Its ID.
     #[schema(value_type = Id)]
@@ -260,7 +245,6 @@ pub struct OwnDevice {
 /// A search for people.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct PeopleQuery {
     /// The beginning of a name, or of one of its words. Without it, all are listed.
     pub name: Option<String>,
@@ -273,7 +257,6 @@ pub struct PeopleQuery {
 
 /// A page of people, by name. It may be short or empty, and still have a `next`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct People {
     /// The people.
     pub people: Vec<Person>,
@@ -284,7 +267,6 @@ pub struct People {
 
 /// A user with a name.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Person {
     /// The user ID.
     #[schema(value_type = Id)]

@@ -14,7 +14,6 @@ pub const USAGE_PATH: &str = "/v1/usage";
 // Also the stored record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct UserLimits {
     /// Replaces the policy `user_rate`.
     #[schema(minimum = 1)]
@@ -50,7 +49,6 @@ pub struct UserLimits {
 
 /// The users whose own devices have cost the cluster most in the last 30 to 60 minutes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Usage {
     /// At most 50, the costliest first.
     pub users: Vec<UserCost>,
@@ -60,7 +58,6 @@ pub struct Usage {
 
 /// What one user's requests have cost.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct UserCost {
     /// The user.
     #[schema(value_type = Id)]

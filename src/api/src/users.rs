@@ -1,16 +1,13 @@
 //! HTTP API types for a user's queue, conversations, devices and tokens, and for requests on a user's behalf.
 
-use roost_protocol::current::{ConversationOrder, DeviceKind, Response};
 use roost_protocol::schema::{self, Id, PageLimit};
-use roost_protocol::{CompactString, impl_schema};
+use roost_protocol::{CompactString, ConversationOrder, DeviceKind, Response, impl_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, SchemaFormat, Type};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::PathTemplate;
-pub use crate::released::ConversationList;
-pub use crate::released::ConversationsQuery;
 
 pub const TOKENS_PATH: &str = "/v1/tokens";
 pub const REQUESTS_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}/requests");
@@ -88,7 +85,6 @@ pub struct QueueQuery {
 /// Which conversations to list.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct ListQuery {
     /// By ID, or by the newest message, the latest first.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -115,7 +111,6 @@ pub struct ListQuery {
 /// With whose rights a request is made.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct RequestQuery {
     /// Make a write with the backend's permissions, such as a pin where `terms.pin` is `backend`.
     #[serde(default)]
@@ -162,7 +157,6 @@ pub struct PushRegistration {
 
 /// A logout of one device.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Logout {
     /// The `logout_key` of the device's `connect` response.
     pub key: String,

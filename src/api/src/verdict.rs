@@ -8,7 +8,6 @@ pub const CLOCK_PATH: &str = "/v1/cluster/clock";
 
 /// One node's conclusion about its cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Verdict {
     /// Whether sends work.
     pub sends: bool,
@@ -29,9 +28,7 @@ pub struct Verdict {
 }
 
 /// How much a verdict's source knows, the least first.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub enum Weight {
     /// A node that has stopped, or was removed.
     Outside,
@@ -51,7 +48,6 @@ pub enum Weight {
 
 impl Verdict {
     /// A verdict without advice.
-    #[doc(hidden)]
     pub fn new(weight: Weight, code: &str, reason: impl Into<String>) -> Self {
         let sends = matches!(weight, Weight::Serving | Weight::Degraded);
         let (code, reason, rank) = (code.to_owned(), reason.into(), vec![weight as u64]);
@@ -59,7 +55,6 @@ impl Verdict {
     }
 
     /// Adds what to do, and the command after that.
-    #[doc(hidden)]
     #[must_use]
     pub fn advise(self, advice: impl Into<String>, next: impl Into<String>) -> Self {
         Self { advice: advice.into(), next: Some(next.into()), ..self }
@@ -68,7 +63,6 @@ impl Verdict {
 
 /// The cluster's clocks are accepted as right.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ClockAccepted {
     /// The time by which tokens expire from now on, in milliseconds since the Unix epoch.
     pub now_ms: u64,

@@ -5,7 +5,6 @@ use utoipa::ToSchema;
 
 /// Something that an operator should know.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Warning {
     /// The kind of warning, such as `provider_unavailable` or `certificate_expiring`. More may be added.
     pub code: String,

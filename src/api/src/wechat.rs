@@ -117,7 +117,6 @@ pub struct WeChatQuery {
 /// Why no reply can be sent to a follower now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Held {
     /// The follower has not written lately.
     WindowClosed,

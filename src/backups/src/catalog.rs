@@ -106,7 +106,6 @@ impl Catalog {
     }
 
     /// The full backups and log parts whose uploaded files are yet to be copied, the oldest first.
-    #[doc(hidden)]
     pub fn incomplete(&self) -> Vec<&Name> {
         let [pending, complete] = [PENDING, COMPLETE].map(|ending| {
             BTreeSet::from_iter(self.others.iter().filter_map(|it| it.strip_suffix(ending)))
@@ -118,7 +117,6 @@ impl Catalog {
     }
 
     /// Refuses a time that a chain does not reach.
-    #[doc(hidden)]
     pub fn check_reach(&self, chain: &Chain<'_>, until_ms: u64) -> anyhow::Result<()> {
         let last = chain.files().max_by_key(|file| file.order()).unwrap_or(chain.full);
         let mark = |file: &Name| file.origin.as_ref().map(|origin| origin.mark);
@@ -157,7 +155,6 @@ impl Catalog {
 
     /// Like [`Self::next_name`], for a clock that is not behind. After a clock that was ahead, it returns to the true
     /// time as soon as the new file [shows](dates) that the others are older.
-    #[doc(hidden)]
     pub fn next_name_at(&self, now_ms: u64, origin: Option<Origin>, is_sealed: bool) -> Name {
         let (ordered, dated) = (
             self.next_name(now_ms, origin.clone(), is_sealed),
@@ -187,7 +184,6 @@ impl Catalog {
 
     /// The last file of each cluster that reaches beyond this one: of its own cluster, and of related ones whose end
     /// it does not `descend_from`.
-    #[doc(hidden)]
     pub fn beyond(&self, file: &Name, descends_from: impl Fn(Mark) -> bool) -> Vec<&Name> {
         let last = BTreeMap::from_iter(self.files.iter().map(|it| (it.cluster(), it)));
         let reaches_beyond = |other: &&Name| match &other.origin {

@@ -31,7 +31,6 @@ pub fn check_backup(file: &Source) -> anyhow::Result<Lineage> {
 ///
 /// # Errors
 /// If that frame is unreadable or corrupt.
-#[doc(hidden)]
 pub fn backup_lineage(file: &Source) -> anyhow::Result<Lineage> {
     let read = || -> anyhow::Result<_> {
         let mut start = Vec::new();

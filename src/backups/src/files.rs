@@ -14,9 +14,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use roost_cluster::host;
-use roost_storage::files::files_of_snapshot_file;
-use roost_storage::limits::MAX_PART_BYTES;
-use roost_storage::model::{FileId, Part};
+use roost_storage::files::{FileId, MAX_PART_BYTES, Part, files_of_snapshot_file};
 use roost_storage::parts::PartName;
 
 use crate::list::{COMPLETE, Manifest, PENDING, PartVersion, folder_name};
@@ -38,7 +36,6 @@ pub type Stop<'a> = Pin<&'a mut (dyn Future<Output = anyhow::Error> + Send)>;
 
 /// Why a backup was not saved: it would lack these files.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct MissingFiles(pub BTreeSet<FileId>);
 
 impl MissingFiles {
@@ -130,14 +127,12 @@ impl Unsaved<'_> {
     }
 
     /// Records at the destination which files have to [follow](Completion); returns whether there are any.
-    #[doc(hidden)]
     pub async fn announce_files(&self, location: &Location) -> anyhow::Result<bool> {
         self.list().await?.put_pending(location, self.name, self.scratch).await
     }
 }
 
 /// The result of fetching a part from the cluster.
-#[doc(hidden)]
 pub enum Fetched {
     /// The part's bytes; empty if the backup does not need them.
     Bytes(Bytes),
@@ -146,9 +141,7 @@ pub enum Fetched {
 }
 
 /// The files that were not copied.
-#[doc(hidden)]
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Gaps {
     /// Deleted files, which can never be copied. Only a restore to a time before their deletion lacks them.
     pub deleted: BTreeSet<FileId>,
@@ -160,7 +153,6 @@ type Fetch<'a> =
     &'a (dyn Fn(PartName, Part, Option<u64>) -> BoxFuture<'a, anyhow::Result<Fetched>> + Sync);
 
 /// Copies the files of backups that are saved. It skips the parts that are there, so it resumes after any interruption.
-#[doc(hidden)]
 pub struct Completion<'a> {
     pub place: &'a Location,
     pub key: Option<&'a Key>,

@@ -51,11 +51,6 @@ pub use sealed::{KEY_FILE, Key, Writer};
 pub use source::Source;
 pub use state::{ChannelWriter, NewBackup, SavedState};
 
-/// The released name of [`schedule_key`].
-pub use self::schedule_key as about_schedule;
-/// The released name of [`Location`].
-pub use location::Location as Place;
-
 /// The replicated result of the last backup attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {

@@ -15,9 +15,8 @@ use anyhow::{Context as _, ensure};
 use roost_cluster::{entry_payload, host};
 use roost_storage::codec;
 use roost_storage::command::Command;
-use roost_storage::files::SnapshotFile;
+use roost_storage::files::{Part, SnapshotFile};
 use roost_storage::log::read_part;
-use roost_storage::model::Part;
 use roost_storage::parts::PartName;
 use roost_storage::store::Payload;
 
@@ -220,7 +219,7 @@ async fn put(
 
 #[cfg(test)]
 mod tests {
-    use roost_storage::model::FileId;
+    use roost_storage::files::FileId;
 
     use super::*;
 

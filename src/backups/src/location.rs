@@ -54,7 +54,6 @@ impl Location {
     }
 
     /// Whether an address is that of a bucket.
-    #[doc(hidden)]
     pub fn is_bucket(address: &str) -> bool {
         address.trim().to_lowercase().starts_with(BUCKET)
     }
@@ -102,7 +101,6 @@ impl Location {
     }
 
     /// Reserves the space that a node needs, if the destination shares its disk.
-    #[doc(hidden)]
     #[must_use]
     pub fn beside_node(self, data: &Path, usage: DiskUsage) -> Self {
         Self {
@@ -115,7 +113,6 @@ impl Location {
     }
 
     /// Refuses additional bytes if the node needs their space. Uploaded files are refused before state and log are.
-    #[doc(hidden)]
     pub fn check_space(&self, bytes: u64, are_files: bool) -> anyhow::Result<()> {
         self.reserve.check(Path::new(&self.address), bytes, are_files)
     }
@@ -200,7 +197,6 @@ impl Location {
 
     /// One of its files, which is read where it is. A bucket's must be read off the runtime's threads. `key` is called only
     /// for an encrypted file.
-    #[doc(hidden)]
     pub async fn source(
         &self,
         name: &str,

@@ -8,8 +8,9 @@ use anyhow::Context as _;
 use async_trait::async_trait;
 use bytes::Bytes;
 use roost_cluster::{Backups, ObjectStore as _, host};
+use roost_storage::files::Part;
 use roost_storage::files::bucket::{Destination, ObjectName};
-use roost_storage::model::{Part, SettingId};
+use roost_storage::model::SettingId;
 use roost_storage::parts::PartName;
 use roost_storage::store::{MetadataKey, Store};
 use serde::{Deserialize, Serialize};
@@ -83,7 +84,6 @@ impl SavedFiles {
     }
 
     /// Whether some of them are encrypted with another key.
-    #[doc(hidden)]
     pub fn needs_other_key(&self, key: &Key) -> bool {
         self.is_sealed()
             && !self
@@ -93,13 +93,11 @@ impl SavedFiles {
     }
 
     /// Whether the destination's manifests show that files are missing.
-    #[doc(hidden)]
     pub fn is_incomplete(&self) -> bool {
         self.is_incomplete || self.folders.is_empty()
     }
 
     /// Why parts were not read, if that is known.
-    #[doc(hidden)]
     pub fn cause(&self) -> Option<String> {
         self.cause.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -137,9 +135,7 @@ fn directory_key(parts: &Location) -> Option<Key> {
 }
 
 /// Where a node finds saved parts. A restored node keeps this in [`FileSource::FILE`] until it has all of its files.
-#[doc(hidden)]
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FileSource {
     version: u32,
     /// The restore's arguments. Repeating them resumes it.
@@ -240,7 +236,6 @@ impl FileSource {
 }
 
 /// An open [`FileSource`].
-#[doc(hidden)]
 pub struct FileReader {
     pub source: FileSource,
     pub files: SavedFiles,

@@ -61,7 +61,6 @@ impl Key {
     }
 
     /// Reads the text of a key file.
-    #[doc(hidden)]
     pub fn parse(text: &str) -> Option<Self> {
         let digits = text.trim();
         let mut key = Zeroizing::new([0; 32]);
@@ -86,7 +85,6 @@ impl Key {
     }
 
     /// The key for a backup's uploaded files: its own key, or else for encrypted ones the directory's.
-    #[doc(hidden)]
     pub fn for_files(
         backup: Option<&Self>,
         location: &crate::Location,

@@ -21,10 +21,6 @@ pub struct Source {
     key: Option<Key>,
 }
 
-// Released versions have these traits, and a bucket's client lacks them. Each read opens the file again.
-impl std::panic::UnwindSafe for Source {}
-impl std::panic::RefUnwindSafe for Source {}
-
 #[derive(Debug, Clone)]
 enum StoredAt {
     Path(PathBuf),
@@ -74,7 +70,6 @@ impl Source {
     }
 
     /// Its length without encryption.
-    #[doc(hidden)]
     pub fn size(&self) -> io::Result<u64> {
         self.open()?.len()
     }

@@ -18,16 +18,13 @@ use crate::sealed::{Encryptor, create};
 use crate::{Key, Location, Name, SHARD, Scratch, Source, Stop, check_backup};
 
 /// An incoming full backup, of which enough has arrived to choose its file name.
-#[doc(hidden)]
 pub struct NewBackup<'a> {
     pub lineage: Lineage,
     content: Content<'a>,
 }
 
 /// The result of saving the state.
-#[doc(hidden)]
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct SavedState {
     pub bytes: u64,
     /// Whether files have to [follow](crate::Completion).
@@ -161,7 +158,6 @@ impl Read for Tee {
 }
 
 /// Passes what a thread writes to an async reader.
-#[doc(hidden)]
 pub struct ChannelWriter(pub mpsc::Sender<Bytes>);
 
 impl Write for ChannelWriter {

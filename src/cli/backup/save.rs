@@ -19,7 +19,7 @@ use roost_backups::{
 };
 use roost_cluster::host::{self, unix_ms};
 use roost_config::disk::DiskLimits;
-use roost_storage::model::Part;
+use roost_storage::files::Part;
 use roost_storage::parts::PartName;
 use roost_storage::store::Lineage;
 use roost_tools::api::{Api, ApiError};

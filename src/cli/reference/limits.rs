@@ -62,7 +62,7 @@ fn fields() -> String {
         ("Message `body`", bytes(protocol::MAX_BODY_BYTES), "After decoding, for `body_base64`"),
         ("`content_type`", bytes(protocol::MAX_CONTENT_TYPE_BYTES), ""),
         ("`mentions`", count(protocol::MAX_MENTIONS), ""),
-        ("`ttl_ms`", days(store::MAX_TTL_MS / 1_000), "`bad_request`"),
+        ("`ttl_ms`", days(roost_storage::messages::MAX_TTL_MS / 1_000), "`bad_request`"),
         ("`roost.sources` in a message's `data`", bytes(protocol::MAX_SOURCES_BYTES), "In addition to the limit of `data`"),
         ("Label of a conversation", bytes(protocol::MAX_LABEL_BYTES), ""),
         ("`slow_ms` of a conversation", number(protocol::MAX_SLOW_MS), "`bad_request`"),
@@ -91,16 +91,16 @@ fn fields() -> String {
 #[rustfmt::skip]
 fn totals() -> String {
     section("Totals", &[
-        ("Members of a group or channel", count(store::MAX_MEMBERS), ""),
+        ("Members of a group or channel", count(roost_storage::members::MAX_MEMBERS), ""),
         ("Of those, members who are not yet converted to its stream, or already read from the most streams", count(store::MAX_FAN_OUT), "See [streams](../storage.md#streams)"),
-        ("Members with `until_delivered` retention", count(store::MAX_MEMBERS_TOLD_OF_CHANGES), ""),
-        ("Banned users of a conversation", count(store::MAX_BANNED), ""),
-        ("Pinned messages of a conversation", count(store::MAX_PINNED), ""),
-        ("Distinct reactions to a message", count(store::MAX_REACTIONS), ""),
-        ("Distinct reactions to a message that one member introduces", count(store::MAX_REACTIONS_INTRODUCED), "Removed ones count"),
-        ("Devices of a user", count(store::MAX_DEVICES_PER_USER), "A further one evicts the least recently used, first among those without a push token"),
+        ("Members with `until_delivered` retention", count(roost_storage::members::MAX_MEMBERS_TOLD_OF_CHANGES), ""),
+        ("Banned users of a conversation", count(roost_storage::members::MAX_BANNED), ""),
+        ("Pinned messages of a conversation", count(roost_storage::conversations::MAX_PINNED), ""),
+        ("Distinct reactions to a message", count(roost_storage::reactions::MAX_REACTIONS), ""),
+        ("Distinct reactions to a message that one member introduces", count(roost_storage::reactions::MAX_REACTIONS_INTRODUCED), "Removed ones count"),
+        ("Devices of a user", count(roost_storage::devices::MAX_DEVICES_PER_USER), "A further one evicts the least recently used, first among those without a push token"),
         ("Users whose presence one connection watches", count(service::MAX_WATCHED), ""),
-        ("Webhooks and push senders", count(store::MAX_WEBHOOKS), ""),
+        ("Webhooks and push senders", count(roost_storage::webhooks::MAX_WEBHOOKS), ""),
         ("WeChat accounts", count(service::MAX_WECHAT_ACCOUNTS), ""),
         ("Notifications that a push sender retries", count(service::MAX_PUSH_RETRIES), "The oldest are dropped"),
         ("Minutes for which it retries one", count((service::MAX_PUSH_AGE_MS / 60_000) as usize), "It is dropped"),
@@ -111,13 +111,13 @@ fn totals() -> String {
 #[rustfmt::skip]
 fn attachments() -> String {
     let size = format!("The setting `max_file_size`, up to {}", bytes(config::MAX_UPLOAD_BYTES as usize));
-    let quota = format!("The setting `file_quota`. Each file counts {} more than its length", bytes(store::FILE_OVERHEAD_BYTES as usize));
+    let quota = format!("The setting `file_quota`. Each file counts {} more than its length", bytes(roost_storage::files::FILE_OVERHEAD_BYTES as usize));
     let min_rate = format!("{} in {} s", bytes(service::MIN_TRANSFER_BYTES), service::TRANSFER_TIMEOUT.as_secs());
     section("Attachments", &[
         ("Uploaded file", bytes(config::DEFAULT_FILE_BYTES as usize), &size),
         ("All files of one user", bytes(config::DEFAULT_FILE_QUOTA_BYTES as usize), &quota),
-        ("`name` of a file", bytes(store::MAX_FILE_NAME_BYTES), ""),
-        ("`content_type` of a file", bytes(store::MAX_CONTENT_TYPE_BYTES), ""),
+        ("`name` of a file", bytes(roost_storage::files::MAX_FILE_NAME_BYTES), ""),
+        ("`content_type` of a file", bytes(roost_storage::messages::MAX_CONTENT_TYPE_BYTES), ""),
         ("`width`, `height` and `duration_ms`", number(u32::MAX.into()), "`bad_request`"),
         ("Form of an upload, without its file", bytes(http::MAX_REQUEST_BODY_BYTES), "`bad_request`"),
         ("`files` of a message", count(protocol::MAX_FILES_PER_MESSAGE), ""),
@@ -153,8 +153,8 @@ fn applications() -> String {
         ("Concurrent filter calls of a user at a node", count(service::FILTER_CALLS_PER_USER), "Further ones wait"),
         ("All text that is streaming", bytes(service::STREAMING_BYTES), &memory),
         ("`reason` of a report", bytes(protocol::MAX_REASON_BYTES), ""),
-        ("Open reports by one user", count(store::MAX_OPEN_REPORTS), ""),
-        ("Age of an open report", days(store::REPORT_KEPT_MS / 1_000), "Then it is deleted"),
+        ("Open reports by one user", count(roost_storage::reports::MAX_OPEN_REPORTS), ""),
+        ("Age of an open report", days(roost_storage::reports::REPORT_KEPT_MS / 1_000), "Then it is deleted"),
     ])
 }
 
@@ -207,12 +207,12 @@ fn administration() -> String {
         ("Names revoked with `roost revoke` in 31 days", count(service::MAX_REVOKED_NAMES), "`--user-tokens` empties the list"),
         ("`ttl_s` of `POST /v1/tokens`", days(MAX_TOKEN_TTL_S), "`bad_request`"),
         ("Erasure deadline", days(roost_storage::retention::erasure::MAX_DEADLINE_MS / 1_000), "At least 10 minutes; `bad_request`"),
-        ("`url` of a webhook or the filter", bytes(store::MAX_URL_BYTES), ""),
+        ("`url` of a webhook or the filter", bytes(roost_storage::webhooks::MAX_URL_BYTES), ""),
         ("Name of a push sender or WeChat account", bytes(service::MAX_OUTLET_NAME_BYTES), "Letters, digits, `-` and `_`; `bad_request`"),
         ("`key` or `service_account` of a push sender", bytes(store::MAX_NOTE_BYTES), ""),
         ("Its other texts, and its `url`", bytes(service::MAX_PUSH_TEXT_BYTES), ""),
         ("Its `hosts`", count(service::MAX_PUSH_HOSTS), ""),
-        ("`kinds` of a webhook", count(store::MAX_WEBHOOK_KINDS), ""),
+        ("`kinds` of a webhook", count(roost_storage::webhooks::MAX_WEBHOOK_KINDS), ""),
         ("`timeout_ms` of the filter", number(service::MAX_FILTER_TIMEOUT_MS), "`bad_request`"),
         ("`to` of the backup schedule", bytes(service::MAX_BACKUP_DESTINATION_BYTES), "No control characters"),
         ("`paused` of the backup schedule", bytes(service::MAX_PAUSE_REASON_BYTES), ""),
@@ -225,7 +225,7 @@ fn responses() -> String {
     section("Responses of other services", &[
         ("Response of the filter or a bot", bytes(service::MAX_RECEIVER_RESPONSE_BYTES), "A filter's call fails; a bot's response is dropped. Those of other webhooks and of the OTLP collector are not read"),
         ("The filter's reason for a refusal", bytes(service::MAX_FILTER_REASON_BYTES), "A longer one is cut, and ends with `…`"),
-        ("Replies in a bot's response", count(store::MAX_ANSWERS), "Further ones are dropped. Each has the limits of a message"),
+        ("Replies in a bot's response", count(roost_storage::bots::MAX_ANSWERS), "Further ones are dropped. Each has the limits of a message"),
         ("Response of a push service or of WeChat's API", bytes(service::MAX_VENDOR_RESPONSE_BYTES), "Only the status of a longer one counts"),
         ("WeChat callback", bytes(service::MAX_WECHAT_CALLBACK_BYTES), "413"),
         ("Text of one reply through WeChat", bytes(service::MAX_WECHAT_REPLY_BYTES), "It is split"),
@@ -246,7 +246,7 @@ fn files() -> String {
         ("File of settings, keys, secrets, certificates or a JWKS", bytes(config::MAX_FILE_BYTES), "Also the TOML files in a data directory"),
         ("Token keys of a node, including the cluster's", count(MAX_KEYS), &secrets),
         ("Key directory in a backup", bytes(backups::MAX_SAVED_KEYS_BYTES), ""),
-        ("Standard input of `roost send`", bytes(store::MAX_BODY_BYTES), ""),
+        ("Standard input of `roost send`", bytes(roost_storage::messages::MAX_BODY_BYTES), ""),
         ("Trace for `roost replay`", bytes(tools::MAX_TRACE_BYTES), "Uncompressed, as UTF-8"),
         ("Line of a trace", bytes(tools::MAX_TRACE_LINE_BYTES), ""),
         ("Line of an import", bytes(tools::MAX_IMPORT_LINE_BYTES), ""),

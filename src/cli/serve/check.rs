@@ -9,15 +9,15 @@ use std::path::Path;
 use anyhow::{Context as _, Error, anyhow};
 use roost_config::auth::{Rights, Verifier};
 use roost_config::keys::{ClusterKeys, KeyError};
-use roost_config::{ExtraSettings, NodeConfig, PlainHttp, open_files};
+use roost_config::{NodeConfig, PlainHttp, open_files};
 use roost_node::{check_founding, check_identity};
 use roost_tools::exit::{Cause, Failure};
 use roost_tools::folder::refuse_cluster_folder;
 use roost_tools::output::{name, note, say};
 
 /// Validates and prints the settings.
-pub(super) fn check(config: &NodeConfig, extra: &ExtraSettings) -> anyhow::Result<()> {
-    validate(config, extra).map_err(|error| Failure::new(Cause::Settings, format!("{error:#}")))?;
+pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
+    validate(config).map_err(|error| Failure::new(Cause::Settings, format!("{error:#}")))?;
     let path = |path: &Path| name(&path.display().to_string()).into_owned();
     let mut settings = vec![
         ("node_id", config.node_id.to_string()),
@@ -27,8 +27,8 @@ pub(super) fn check(config: &NodeConfig, extra: &ExtraSettings) -> anyhow::Resul
         ("peer_listen", config.peer_listen.to_string()),
         ("advertise", config.client_address()),
     ];
-    settings.extend(extra.metrics_listen.map(|address| ("metrics_listen", address.to_string())));
-    settings.extend(extra.require_encryption.map(|on| ("require_encryption", on.to_string())));
+    settings.extend(config.metrics_listen.map(|address| ("metrics_listen", address.to_string())));
+    settings.extend(config.require_encryption.map(|on| ("require_encryption", on.to_string())));
     if let Some(tls) = &config.tls() {
         settings.extend([("tls_certificate", path(&tls.certificate)), ("tls_key", path(&tls.key))]);
     }
@@ -109,8 +109,8 @@ pub(super) fn connection_limit(config: &NodeConfig) -> Result<(), Failure> {
 }
 
 /// Refuses a `metrics_listen` that the node's other listeners take.
-pub(super) fn metrics_port(config: &NodeConfig, extra: &ExtraSettings) -> Result<(), Failure> {
-    let Some(own) = extra.metrics_listen.filter(|it| it.port() != 0) else { return Ok(()) };
+pub(super) fn metrics_port(config: &NodeConfig) -> Result<(), Failure> {
+    let Some(own) = config.metrics_listen.filter(|it| it.port() != 0) else { return Ok(()) };
     let overlaps = |other: &SocketAddr| {
         let is_any = own.ip().is_unspecified() || other.ip().is_unspecified();
         other.port() == own.port() && (is_any || other.ip() == own.ip())
@@ -123,7 +123,7 @@ pub(super) fn metrics_port(config: &NodeConfig, extra: &ExtraSettings) -> Result
     Ok(())
 }
 
-fn validate(config: &NodeConfig, extra: &ExtraSettings) -> anyhow::Result<()> {
+fn validate(config: &NodeConfig) -> anyhow::Result<()> {
     refuse_cluster_folder(&config.data)?;
     check_identity(&config.data, config.node_id)?;
     check_founding(config)?;
@@ -147,7 +147,8 @@ fn validate(config: &NodeConfig, extra: &ExtraSettings) -> anyhow::Result<()> {
         }
     }
     let addresses = [("listen", config.listen), ("peer-listen", config.peer_listen)].into_iter();
-    for (setting, address) in addresses.chain(extra.metrics_listen.map(|it| ("metrics-listen", it)))
+    for (setting, address) in
+        addresses.chain(config.metrics_listen.map(|it| ("metrics-listen", it)))
     {
         // Port 0 suffices to check that the address is local.
         TcpListener::bind(SocketAddr::new(address.ip(), 0)).with_context(|| {

@@ -43,7 +43,6 @@ impl DiskLimits {
     }
 
     /// The size of the uploaded files' parts.
-    #[doc(hidden)]
     pub fn parts_bytes(&self) -> u64 {
         allocated_bytes(&self.data.join(parts::FOLDER))
     }
@@ -54,7 +53,6 @@ impl DiskLimits {
     }
 
     /// What can still be written to the disk, whatever the limits.
-    #[doc(hidden)]
     pub fn free_bytes(&self) -> u64 {
         self.with_directory(0).free()
     }
@@ -70,7 +68,6 @@ impl DiskLimits {
     }
 
     /// Measures the folder, except for file parts, which a node counts as it writes them.
-    #[doc(hidden)]
     pub fn measure(&self) -> DiskUsage {
         self.with_directory(allocated_without(&self.data, &self.data.join(parts::FOLDER))).usage()
     }
@@ -89,7 +86,6 @@ impl DiskLimits {
 /// Marks a failure that a full disk caused, if its own error no longer shows that.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-#[doc(hidden)]
 pub struct DiskFull(pub String);
 
 /// Whether a node failed because its disk is full, possibly with other programs' files.

@@ -8,8 +8,14 @@ use anyhow::{Context as _, ensure};
 /// Directories this deep in the data directory are checked too, since they may be links or other file systems.
 const DEPTH: usize = 3;
 
-/// Checks the data directory and the key directory.
-pub(crate) fn check(data: &Path, keys: &Path) -> anyhow::Result<()> {
+/// Checks the data directory and the key directory, if the setting `require_encryption` says so. Call it before anything is written.
+///
+/// # Errors
+/// Names a directory that is not encrypted, or is locked.
+pub fn check_encryption(required: Option<bool>, data: &Path, keys: &Path) -> anyhow::Result<()> {
+    if required != Some(true) {
+        return Ok(());
+    }
     for (folder, depth) in [(data, DEPTH), (keys, 0)] {
         refuse_locked(folder)?;
         let folder = std::path::absolute(folder)?;
@@ -26,7 +32,6 @@ pub(crate) fn check(data: &Path, keys: &Path) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// Says how to unlock it.
-#[doc(hidden)]
 pub fn refuse_locked(folder: &Path) -> anyhow::Result<()> {
     let lacks_key = |entry: fs::DirEntry| {
         entry.path().is_file() && fs::File::open(entry.path()).is_err_and(|it| is_missing_key(&it))

@@ -2,8 +2,7 @@
 //!
 //! [`Settings`] lists the settings, all optional: clap reads it from flags and variables,
 //! serde from the file, so the three cannot differ in what they set. [`Settings::load`] merges them
-//! into a [`NodeConfig`] that has everything. An unknown key in the file is an error. New settings go
-//! into [`ExtraSettings`].
+//! into a [`NodeConfig`] that has everything. An unknown key in the file is an error.
 //!
 //! Whether addresses can be bound and keys read is found out by those who use them.
 //!
@@ -26,7 +25,6 @@ pub mod quote;
 pub mod duration;
 mod cpu;
 mod encryption;
-mod extra;
 mod file;
 mod latency;
 mod log_filter;
@@ -47,10 +45,9 @@ pub mod disk;
 pub mod open_files;
 
 pub use cpu::cpu_seconds;
-pub use encryption::refuse_locked;
-pub use extra::ExtraSettings;
+pub use encryption::{check_encryption, refuse_locked};
 pub use latency::PeerLatency;
-pub use log_filter::{unknown_parts, with_crate_names};
+pub use log_filter::unknown_parts;
 pub use memory::MemoryBudget;
 pub use node::NodeConfig;
 pub use otlp::Otlp;
@@ -273,6 +270,18 @@ pub struct Settings {
     /// traces [default: 1200]
     #[arg(long, env = "ROOST_OTLP_RATE", value_name = "N", value_parser = plainly::<u32>)]
     pub otlp_rate: Option<u32>,
+    /// A TCP address that serves only /metrics, without a token; the client port then shows metrics only to
+    /// administrators [default: the client port also shows them on loopback, unless through a proxy]
+    #[arg(long, env = "ROOST_METRICS_LISTEN", value_name = "IP:PORT", value_parser = listen_address)]
+    #[serde(deserialize_with = "values::listen_in_file")]
+    pub metrics_listen: Option<SocketAddr>,
+    /// Whether to refuse a data or key directory that fscrypt does not encrypt [default: false]
+    #[arg(long, env = "ROOST_REQUIRE_ENCRYPTION", value_name = "BOOL", value_parser = BoolishValueParser::new())]
+    pub require_encryption: Option<bool>,
+    /// For the nodes of `roost prove` and of the project's tests: no user reaches a limit that has its default
+    #[arg(long, env = "ROOST_RAISE_DEFAULT_LIMITS", hide = true, value_parser = BoolishValueParser::new())]
+    #[serde(skip)]
+    pub raise_default_limits: Option<bool>,
 }
 
 impl Settings {
@@ -312,7 +321,7 @@ impl Settings {
     /// # Errors
     /// [`ConfigError::Read`] or [`ConfigError::File`].
     pub fn from_file(path: &Path) -> Result<Self, ConfigError> {
-        file::parse(path, &ExtraSettings::blank_out(&file::read(path)?))
+        file::parse(path, &file::read(path)?)
     }
 
     /// Reads a file that may be missing.
@@ -367,6 +376,9 @@ impl Settings {
             log_format: self.log_format.or(other.log_format),
             otlp_endpoint: self.otlp_endpoint.or(other.otlp_endpoint),
             otlp_rate: self.otlp_rate.or(other.otlp_rate),
+            metrics_listen: self.metrics_listen.or(other.metrics_listen),
+            require_encryption: self.require_encryption.or(other.require_encryption),
+            raise_default_limits: self.raise_default_limits.or(other.raise_default_limits),
         }
     }
 
@@ -432,6 +444,9 @@ impl Settings {
             log: log_filter::filter(log.unwrap_or(DEFAULT_LOG)).map_err(invalid("log"))?,
             log_format: self.log_format.unwrap_or(LogFormat::Text),
             otlp: otlp.map_err(invalid("otlp-endpoint"))?,
+            metrics_listen: self.metrics_listen,
+            require_encryption: self.require_encryption,
+            raises_default_limits: self.raise_default_limits.unwrap_or(false),
         };
         node::check(&config)?;
         Ok(config)

@@ -16,6 +16,6 @@ pub const MAX_LOG_TEXT_BYTES: usize = 8 * 1024;
 pub const DEFAULT_FILE_BYTES: u64 = 100 * 1024 * 1024;
 /// The highest `max_file_size`, in bytes.
 pub const MAX_UPLOAD_BYTES: u64 =
-    roost_storage::limits::MAX_PART_BYTES as u64 * roost_storage::limits::MAX_PARTS as u64;
+    roost_storage::files::MAX_PART_BYTES as u64 * roost_storage::files::MAX_PARTS as u64;
 /// The default `file_quota`, in bytes.
 pub const DEFAULT_FILE_QUOTA_BYTES: u64 = 1024 * 1024 * 1024;

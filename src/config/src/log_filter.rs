@@ -23,39 +23,6 @@ const KNOWN_TARGETS: [&str; 14] = [
     "sled",
 ];
 
-const EVENTS: &[&str] =
-    &["roost_service::webhooks", "roost_service::notifications", "roost_service::bots"];
-
-/// Modules of earlier releases that filters may name, and the log targets that they stand for.
-const ALIASES: [(&str, &[&str]); 12] = [
-    ("roost::edge::events", EVENTS),
-    ("roost_service::events", EVENTS),
-    ("roost::edge", &["roost_edge", "roost_service"]),
-    ("roost::node", &["roost_node"]),
-    ("roost::cli", &["roost_tools"]),
-    ("roost::backups", &["roost_backups"]),
-    ("roost::config", &["roost_config"]),
-    ("roost::auth", &["roost_config::auth"]),
-    ("roost::keys", &["roost_config::keys"]),
-    ("roost::open_files", &["roost_config::open_files"]),
-    ("roost_storage::log", &["roost_storage_base::log"]),
-    ("roost_storage::engine", &["roost_storage_base::engine"]),
-];
-
-/// The filter, extended so that a directive such as `roost::edge=debug` covers the crates behind that module.
-pub fn with_crate_names(filter: &str) -> String {
-    let mut directives = Vec::new();
-    for directive in filter.split(',') {
-        for (module, targets) in ALIASES {
-            if let Some(rest) = directive.strip_prefix(module) {
-                directives.extend(targets.iter().map(|target| format!("{target}{rest}")));
-            }
-        }
-        directives.push(directive.to_owned());
-    }
-    directives.join(",")
-}
-
 /// Trims and validates a filter.
 ///
 /// # Errors
@@ -95,18 +62,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn released_module_names_select_their_crates() {
-        assert_eq!(
-            with_crate_names("warn,roost::edge::http=debug,roost::node"),
-            "warn,roost_edge::http=debug,roost_service::http=debug,roost::edge::http=debug,roost_node,roost::node"
-        );
-        assert!(
-            with_crate_names("roost::edge::events=debug").contains("roost_service::webhooks=debug")
-        );
-        assert_eq!(with_crate_names("info,roost::audit=off"), "info,roost::audit=off");
-    }
-
-    #[test]
     fn a_misspelt_level_is_refused_and_a_misspelt_part_is_noted() {
         for invalid in ["inof", "wrn", "warning", "info,debgu", "roost=debgu", "verbose"] {
             assert!(filter(invalid).is_err(), "{invalid}");
@@ -116,7 +71,7 @@ mod tests {
             ("info, roost=debug", "info,roost=debug"),
             ("roost", "roost"),
             ("off", "off"),
-            ("warn,roost::edge=trace,openraft=error", "warn,roost::edge=trace,openraft=error"),
+            ("warn,roost_edge=trace,openraft=error", "warn,roost_edge=trace,openraft=error"),
             (" 'debug' ", "debug"),
         ] {
             assert_eq!(filter(input).as_deref(), Ok(expected));

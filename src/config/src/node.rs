@@ -103,12 +103,26 @@ pub struct NodeConfig {
     pub log_format: LogFormat,
     /// The trace collector, if any.
     pub otlp: Option<Otlp>,
+    /// Where metrics are served without a token.
+    pub metrics_listen: Option<SocketAddr>,
+    /// Whether the data and key directories must be encrypted.
+    pub require_encryption: Option<bool>,
+    /// For the nodes of tests and fault runs: no user reaches a limit that has its default.
+    pub raises_default_limits: bool,
 }
 
 impl NodeConfig {
     /// Where the keys are.
     pub fn keys_folder(&self) -> PathBuf {
         self.keys.clone().unwrap_or_else(|| self.data.join("keys"))
+    }
+
+    /// Checks [`Self::require_encryption`].
+    ///
+    /// # Errors
+    /// Those of [`check_encryption`](crate::check_encryption).
+    pub fn check_encryption(&self) -> anyhow::Result<()> {
+        crate::check_encryption(self.require_encryption, &self.data, &self.keys_folder())
     }
 
     /// The advertised client address, `host:port`.

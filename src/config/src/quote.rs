@@ -100,7 +100,6 @@ pub fn abridge(message: String) -> String {
 }
 
 /// The `--data` flag of a command that is printed for a shell, with a leading space.
-#[doc(hidden)]
 pub fn data_flag(data: &std::path::Path) -> String {
     let text = data.display().to_string();
     let plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));

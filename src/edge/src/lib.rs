@@ -29,7 +29,6 @@ use futures_util::FutureExt as _;
 use futures_util::future::{OptionFuture, join};
 use roost_cluster::Cluster;
 use roost_cluster::jobs::Job;
-use roost_config::ExtraSettings;
 use roost_config::auth::Auth;
 use roost_service::{Service, StartError, tls};
 use tokio::net::TcpListener;
@@ -121,22 +120,7 @@ impl Edge {
         certificate: Certificate,
         options: EdgeOptions,
     ) -> Result<Self, EdgeError> {
-        Self::start_with(cluster, hub, auth, certificate, options, &ExtraSettings::default()).await
-    }
-
-    /// [`Self::start`] with further settings.
-    ///
-    /// # Errors
-    /// The same.
-    pub async fn start_with(
-        cluster: Cluster,
-        hub: Arc<Hub>,
-        auth: Auth,
-        certificate: Certificate,
-        options: EdgeOptions,
-        extra: &ExtraSettings,
-    ) -> Result<Self, EdgeError> {
-        let metrics = extra.metrics_listen.map(|address| {
+        let metrics = options.metrics_listen.map(|address| {
             listeners::listen_tcp(address).map_err(|source| EdgeError::Listen { address, source })
         });
         let metrics = metrics.transpose()?;

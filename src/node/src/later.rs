@@ -13,7 +13,6 @@ use super::storage::open_store;
 use super::{Saved, chain, open_disk};
 
 /// A cluster's backups that may reach beyond the state that goes on.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Later {
     /// The newest first, each with its end if the file names tell that. The first that can be read is used.
@@ -25,7 +24,6 @@ pub struct Later {
 }
 
 /// What was taken from [`Later`] backups.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct CarriedOver {
     /// How many changes.

@@ -15,7 +15,6 @@ use super::{lock, open_disk, repair, shard_folder};
 
 /// Removes leftover files, and also the log if a checkpoint would not fit beside it. Does nothing while a node uses the
 /// directory. Blocking. Failures are left for the next start to report.
-#[doc(hidden)]
 pub fn remove(config: &NodeConfig) {
     let data = config.data.as_path();
     let Ok(_lock) = lock(data) else { return };

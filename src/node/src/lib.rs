@@ -42,7 +42,6 @@ mod slow_disk;
 mod storage;
 mod stopped;
 mod successor;
-mod released;
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -60,7 +59,7 @@ use roost_cluster::jobs::Job;
 use roost_config::auth::Auth;
 use roost_config::keys::{ClusterKeys, NodeKeys, TokenKeys};
 use roost_config::successor::Successor;
-use roost_config::{ExtraSettings, LOCK_FILE, NodeConfig};
+use roost_config::{LOCK_FILE, NodeConfig};
 use roost_edge::{Certificate, Edge, EdgeOptions, Hub};
 use roost_service::providers::accept_files as accept_key_files;
 use roost_storage::fs::real::RealDisk;
@@ -75,11 +74,9 @@ pub use later::{CarriedOver, Later};
 pub use leftovers::remove as remove_leftovers;
 pub use phase::{Phase, record_exit};
 pub use quarantine::release as release_quarantine;
-pub use released::is_mending_due;
 pub use repair::{MetDamage, is_due as is_repair_due};
 pub use restore::{
-    Restored, Saved, SavedPart, begin_restored_history, check_empty, restore, restore_for_check,
-    restore_in_batches, restore_messages, restore_to_bucket, restore_with_files,
+    Restored, Saved, begin_restored_history, check_empty, restore_for_check, restore_messages,
 };
 pub use restore_files::{PutObject, SavedParts, fetch_restored_files};
 pub use stopped::StoppedNode;
@@ -140,41 +137,22 @@ impl Node {
     ///
     /// # Errors
     /// What kept it from starting, in words for whoever runs it.
-    pub async fn start(config: &NodeConfig, keys: NodeKeys) -> anyhow::Result<Self> {
-        Self::start_with(config, keys, config.into()).await
-    }
-
-    /// The same, with an edge of other bounds and times than a node has by default.
-    ///
-    /// # Errors
-    /// Those of [`Node::start`].
-    pub fn start_with(
+    pub fn start(
         config: &NodeConfig,
         keys: NodeKeys,
         edge: EdgeOptions,
-    ) -> BoxFuture<'_, anyhow::Result<Self>> {
-        Self::start_with_extra(config, keys, edge, ExtraSettings::default())
-    }
-
-    /// [`Node::start_with`], with further settings.
-    pub fn start_with_extra(
-        config: &NodeConfig,
-        keys: NodeKeys,
-        edge: EdgeOptions,
-        extra: ExtraSettings,
     ) -> BoxFuture<'_, anyhow::Result<Self>> {
         // An `async fn` is compiled again in each module of another crate that awaits it, with all that it awaits.
-        Box::pin(Self::assemble(config, keys, edge, extra))
+        Box::pin(Self::assemble(config, keys, edge))
     }
 
     async fn assemble(
         config: &NodeConfig,
         keys: NodeKeys,
         edge: EdgeOptions,
-        extra: ExtraSettings,
     ) -> anyhow::Result<Self> {
         let data = config.data.as_path();
-        extra.check_encryption(&config.data, &config.keys_folder())?;
+        config.check_encryption()?;
         let disk = open_disk(data)?;
         let lock = lock(data)?;
         survivor::refuse_unfinished(data)?;
@@ -232,8 +210,7 @@ impl Node {
             });
         }
         let certificate = Certificate { chain: keys.chain, key: keys.key };
-        match Edge::start_with(cluster.clone(), hub.clone(), auth, certificate, edge, &extra).await
-        {
+        match Edge::start(cluster.clone(), hub.clone(), auth, certificate, edge).await {
             Ok(edge) => {
                 let folder = data.to_owned();
                 if let Some(incident) = repair_history::Repairs::read(data).pending {
@@ -266,7 +243,6 @@ impl Node {
     }
 
     /// Whether sends work in the cluster, according to this node. It takes seconds if they do not.
-    #[doc(hidden)]
     pub fn can_send(&self) -> BoxFuture<'_, bool> {
         self.edge.can_send()
     }
@@ -307,7 +283,7 @@ impl Node {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         // The last holder closes the engine, which takes a while: this one waits for that.
-        let _closed = roost_cluster::host::apart(move || drop(store)).await;
+        let _closed = roost_cluster::host::run_blocking(move || drop(store)).await;
     }
 }
 

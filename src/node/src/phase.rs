@@ -16,9 +16,7 @@ use roost_storage::Fault;
 use super::{bootstrap, repair, survivor};
 
 /// What a node does while Raft does not run.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub enum Phase {
     /// It opens its store, or repairs it.
     Starting,
@@ -75,7 +73,6 @@ async fn running_peer(config: &NodeConfig) -> Option<u64> {
 }
 
 /// Records why the node exits, for `roost status`.
-#[doc(hidden)]
 pub async fn record_exit(config: &NodeConfig, failure: &anyhow::Error) {
     let (node, data, why) = (config.node_id, Some(config.data.as_path()), format!("{failure:#}"));
     let verdict =

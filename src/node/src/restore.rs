@@ -17,15 +17,16 @@ use roost_service::authority::about as authority_setting;
 use roost_service::files::url_key_setting;
 use roost_service::signers::valid_in as valid_token_keys;
 use roost_storage::command::Command;
-use roost_storage::feed::PAUSED_BY_RESTORE;
+use roost_storage::files::FileId;
 use roost_storage::files::bucket::{BucketCommand, Destination};
 use roost_storage::fs::Disk;
 use roost_storage::limits::MAX_SKIPPED_IDS;
 use roost_storage::log::{Log, LogOptions};
-use roost_storage::model::{FileId, LogPosition, Part};
-use roost_storage::parts::{self, PartName, Parts};
+use roost_storage::model::LogPosition;
+use roost_storage::parts::{self, Parts};
 use roost_storage::store::{Counts, Store};
 use roost_storage::version;
+use roost_storage::webhooks::PAUSED_BY_RESTORE;
 
 use super::chain::{self, Checked};
 use super::later::{CarriedOver, Later};
@@ -49,9 +50,6 @@ pub struct Saved {
     pub until_ms: u64,
 }
 
-/// Returns the verified bytes of an uploaded file's part; `None` if the backups lack them.
-pub type SavedPart<'a> = &'a dyn Fn(PartName, Part) -> anyhow::Result<Option<Vec<u8>>>;
-
 /// The result of a restore.
 #[derive(Debug)]
 pub struct Restored {
@@ -66,7 +64,6 @@ pub struct Restored {
     /// The files with missing parts.
     pub missing_files: BTreeSet<FileId>,
     /// What was taken from later backups.
-    #[doc(hidden)]
     pub carried_over: CarriedOver,
 }
 
@@ -89,62 +86,10 @@ pub fn check_empty(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Restores a backup into the configured data directory, which must be absent or empty. All counts are recomputed.
-///
-/// # Errors
-/// If the backup or the directory is unusable. The directory is left as it was.
-pub fn restore(config: &NodeConfig, saved: &Saved) -> anyhow::Result<Restored> {
-    restore_with_files(config, saved, &|_, _| Ok(None))
-}
-
-/// [`restore`], with the bytes of uploaded files.
-///
-/// # Errors
-/// Those of [`restore`] and of `part`.
-pub fn restore_with_files(
-    config: &NodeConfig,
-    saved: &Saved,
-    part: SavedPart<'_>,
-) -> anyhow::Result<Restored> {
-    restore_in_batches(config, saved, &|parts| parts.iter().map(|it| part(it.0, it.1)).collect())
-}
-
-/// Like [`restore_with_files`], but fetches several parts at a time.
-///
-/// # Errors
-/// See [`restore_with_files`].
-pub fn restore_in_batches(
-    config: &NodeConfig,
-    saved: &Saved,
-    part: SavedParts<'_>,
-) -> anyhow::Result<Restored> {
-    restore_to_bucket(config, saved, part, None)
-}
-
-/// Like [`restore_in_batches`], but files that were stored in a bucket are written to `bucket`.
-///
-/// # Errors
-/// Those of [`restore_in_batches`] and of `bucket`.
-pub fn restore_to_bucket(
-    config: &NodeConfig,
-    saved: &Saved,
-    part: SavedParts<'_>,
-    bucket: Option<(&str, PutObject<'_>)>,
-) -> anyhow::Result<Restored> {
-    restore_with(
-        config,
-        (saved, None),
-        &Later::default(),
-        Pass { saved: part, bucket, scope: Scope::All },
-    )
-    .map(|(restored, _)| restored)
-}
-
 /// Restores up to an entry, if one is given. Moved files are only read, since they need not fit on any disk.
 ///
 /// # Errors
-/// Those of [`restore_in_batches`].
-#[doc(hidden)]
+/// If the backup or the directory is unusable, or `part` fails. The directory is left as it was.
 pub fn restore_for_check(
     config: &NodeConfig,
     saved: (&Saved, Option<u64>),
@@ -158,8 +103,7 @@ pub fn restore_for_check(
 /// which is returned too.
 ///
 /// # Errors
-/// Those of [`restore_in_batches`].
-#[doc(hidden)]
+/// Those of [`restore_for_check`].
 pub fn restore_messages(
     config: &NodeConfig,
     saved: (&Saved, Option<u64>),

@@ -11,7 +11,7 @@ use roost_backups::{FileSource, S3Objects, new_destination};
 use roost_cluster::{Backups as _, DiskSpace, ObjectCopy, host, share_after};
 use roost_config::NodeConfig;
 use roost_storage::files::bucket::{Destination, ObjectName, Stage};
-use roost_storage::model::{FileId, Keeping, Part};
+use roost_storage::files::{FileId, Keeping, Part};
 use roost_storage::parts::{Found, PartName, Parts};
 use roost_storage::store::Store;
 use tokio::runtime::Handle;
@@ -143,7 +143,6 @@ pub(crate) fn restore_files(
 ///
 /// # Errors
 /// Why the backups, the bucket or the data directory cannot be used now.
-#[doc(hidden)]
 pub async fn fetch_restored_files(
     config: &NodeConfig,
     progress: impl Fn(u64),

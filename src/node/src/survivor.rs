@@ -40,13 +40,11 @@ pub(crate) fn refuse_unfinished(data: &Path) -> anyhow::Result<()> {
 }
 
 /// Whether `roost recover` has begun to replace the store, and has not finished.
-#[doc(hidden)]
 pub fn is_recovery_unfinished(data: &Path) -> bool {
     data.join(MARKER).exists()
 }
 
 /// A stopped node. It holds the directory's lock.
-#[doc(hidden)]
 pub struct Survivor {
     config: NodeConfig,
     disk: Arc<dyn Disk>,

@@ -19,9 +19,7 @@ const MAX_SKEW_MS: u64 = 1_000;
 const MAX_LISTED: usize = 10;
 
 /// Where a restore ends.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Until {
     /// The last entry to apply.
     pub entry: u64,
@@ -71,7 +69,6 @@ impl Scan {
 ///
 /// # Errors
 /// A needed part cannot be read, the time is ambiguous, or the parts lack the chosen entry.
-#[doc(hidden)]
 pub fn resolve_until(
     saved: &Saved,
     later: &[Source],

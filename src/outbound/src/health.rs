@@ -23,7 +23,6 @@ const MAX_OUTCOMES: usize = 2_048;
 
 /// An error's likely cause. The value is the number of consecutive failures needed to report it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Scope {
     /// A configuration error, reported even if other requests succeed.
     Settings = 0,
@@ -38,7 +37,6 @@ pub enum Scope {
 /// A kind of error.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[error("{why}")]
-#[non_exhaustive]
 pub struct Problem {
     /// The scope of the failure.
     pub scope: Scope,
@@ -89,7 +87,6 @@ impl From<Error> for Problem {
 
 /// A persistent failure.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Finding {
     /// The host, or the kind of request.
     pub destination: String,

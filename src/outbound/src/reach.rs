@@ -45,7 +45,6 @@ pub(crate) fn is_public(ip: IpAddr) -> bool {
 
 /// The addresses that requests may go to.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum Reach {
     /// Any address, for destinations in the node's own settings.
     Any,

@@ -5,9 +5,9 @@
 
 use roost_storage::Fault;
 use roost_storage::command::{Actor, Command};
-use roost_storage::conversations::Prefix;
+use roost_storage::conversations::{ConversationKind, Prefix};
 use roost_storage::members::MuteOrBan;
-use roost_storage::model::{ConversationId, ConversationKind, UserId};
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{MetadataKey, Store, View};
 use roost_storage::users::{AccessChange, SignInChange};
 

@@ -37,8 +37,7 @@ impl Service {
             self.commit(self.cluster.accept_time_command()).await?;
             tracing::warn!(by = by.user.as_str(), "accepted clocks that are behind the log");
         }
-        let mut accepted = ClockAccepted::default();
-        accepted.now_ms = self.cluster.unix_ms();
+        let accepted = ClockAccepted { now_ms: self.cluster.unix_ms() };
         Ok(accepted)
     }
 }

@@ -13,22 +13,25 @@ const _: () = {
     use roost_protocol::limits as published;
     use roost_storage::limits as taken;
     assert!(published::MAX_ID_BYTES == taken::MAX_ID_BYTES);
-    assert!(published::MAX_BODY_BYTES == taken::MAX_BODY_BYTES);
-    assert!(published::MAX_CONTENT_TYPE_BYTES == taken::MAX_CONTENT_TYPE_BYTES);
-    assert!(published::MAX_NAME_BYTES == taken::MAX_NAME_BYTES);
-    assert!(published::MAX_USERS_PER_REQUEST == taken::MAX_MEMBERS_PER_COMMAND);
+    assert!(published::MAX_BODY_BYTES == roost_storage::messages::MAX_BODY_BYTES);
+    assert!(published::MAX_CONTENT_TYPE_BYTES == roost_storage::messages::MAX_CONTENT_TYPE_BYTES);
+    assert!(published::MAX_NAME_BYTES == roost_storage::conversations::MAX_NAME_BYTES);
+    assert!(published::MAX_USERS_PER_REQUEST == roost_storage::members::MAX_MEMBERS_PER_COMMAND);
     assert!(published::MAX_PAGE == taken::MAX_PAGE);
-    assert!(published::MAX_PICTURE_BYTES == taken::MAX_PICTURE_BYTES);
-    assert!(published::MAX_GREETING_BYTES == taken::MAX_GREETING_BYTES);
-    assert!(published::MAX_FILES_PER_MESSAGE == taken::MAX_FILES_PER_MESSAGE);
-    assert!(published::MAX_CONVERSATION_KEY_BYTES == taken::MAX_CONVERSATION_KEY_BYTES);
+    assert!(published::MAX_PICTURE_BYTES == roost_storage::conversations::MAX_PICTURE_BYTES);
+    assert!(published::MAX_GREETING_BYTES == roost_storage::relations::MAX_GREETING_BYTES);
+    assert!(published::MAX_FILES_PER_MESSAGE == roost_storage::files::MAX_FILES_PER_MESSAGE);
+    assert!(
+        published::MAX_CONVERSATION_KEY_BYTES
+            == roost_storage::conversations::MAX_CONVERSATION_KEY_BYTES
+    );
 
-    assert!(published::MAX_MENTIONS == taken::MAX_MENTIONS);
-    assert!(published::MAX_DATA_BYTES == taken::MAX_DATA_BYTES);
+    assert!(published::MAX_MENTIONS == roost_storage::messages::MAX_MENTIONS);
+    assert!(published::MAX_DATA_BYTES == roost_storage::messages::MAX_DATA_BYTES);
     assert!(published::MAX_SOURCES_BYTES == roost_storage::messages::MAX_SOURCES_BYTES);
     assert!(published::MAX_LABEL_BYTES == roost_storage::governance::MAX_LABEL_BYTES);
     assert!(published::MAX_SLOW_MS == roost_storage::governance::MAX_SLOW_MS);
-    assert!(published::MAX_REACTION_BYTES == taken::MAX_REACTION_BYTES);
+    assert!(published::MAX_REACTION_BYTES == roost_storage::reactions::MAX_REACTION_BYTES);
     assert!(published::DEDUP_WINDOW_MS == taken::DEDUP_WINDOW_MS);
 };
 

@@ -14,12 +14,13 @@ use roost_api::sign_in::{People, PeopleQuery, Person};
 use roost_protocol::limits::{
     MAX_CONVERSATION_KEY_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_PROFILES,
 };
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{ErrorBody, ErrorCode};
 use roost_search::NamePrefix;
 use roost_storage::Fault;
+use roost_storage::conversations::{Listing, Prefix};
 use roost_storage::limits::{MAX_KEY_BYTES, MAX_PAGE};
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{Listing, MetadataKey, Prefix, View};
+use roost_storage::store::{MetadataKey, View};
 
 use crate::admin::demo_users;
 use crate::conversations::{conversation_kind_out, terms_out};
@@ -149,12 +150,12 @@ impl Service {
                     && let Some(name) = profile.name
                 {
                     let picture = profile.picture.map(String::from);
-                    people.push(build!(Person { user: id.into(), name: name.into(), picture }));
+                    people.push(Person { user: id.into(), name: name.into(), picture });
                 }
             }
             people.truncate(limit);
             let next = next.filter(|_| !hides);
-            Ok(Some(build!(People { people, next: next.map(|it| URL_SAFE_NO_PAD.encode(it)) })))
+            Ok(Some(People { people, next: next.map(|it| URL_SAFE_NO_PAD.encode(it)) }))
         });
         let refusal =
             "finding people is off; an administrator can run `roost policy directory=anyone`";

@@ -26,8 +26,6 @@ pub const MAX_TRANSFERS_PER_USER: usize = 8;
 pub const MIN_TRANSFER_BYTES: usize = 16 * 1024;
 /// The time for [`MIN_TRANSFER_BYTES`].
 pub const TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
-/// The released name of [`TRANSFER_TIMEOUT`].
-pub const TRANSFER_PATIENCE: std::time::Duration = TRANSFER_TIMEOUT;
 /// Maximum names revoked within the lifetime of a user token.
 pub const MAX_REVOKED_NAMES: usize = 90;
 /// Maximum conversations in the `changes` of `connect`.

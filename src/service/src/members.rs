@@ -1,16 +1,16 @@
 //! Members of conversations: roles, joining and leaving, mutes and bans.
 
 use roost_api::conversations::{MembersQuery, NewMute, RoleChange};
-use roost_protocol::current::{
-    self as protocol, AddMembers, Ban, Done, Join, Leave, Members, MembersCount, MembersPage, Mute,
-    RemoveMembers, SetRole,
+use roost_protocol as protocol;
+use roost_protocol::{
+    AddMembers, Ban, Done, ErrorBody, Join, Leave, Members, MembersCount, MembersPage, Mute,
+    RemoveMembers, SetRole, build,
 };
-use roost_protocol::{ErrorBody, build};
 use roost_storage::Fault;
 use roost_storage::command::Command;
-use roost_storage::members::MuteOrBan;
-use roost_storage::model::{self, ConversationId, UserId};
-use roost_storage::store::{MemberSummary, View};
+use roost_storage::members::{MemberSummary, MuteOrBan};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::store::View;
 
 use crate::convert::{conversation_id, user_id, user_ids};
 use crate::errors::field;
@@ -205,41 +205,39 @@ fn members_page(
     id: &ConversationId,
     after: Option<&UserId>,
     limit: usize,
-) -> Result<(Vec<roost_protocol::current::Member>, bool), Fault> {
+) -> Result<(Vec<protocol::Member>, bool), Fault> {
     let (mut page, more) = view.member_page(id, after, limit, clock_ms)?;
     if let Some(reader) = reader {
         policies::hide_read_marks(view, reader, &mut page)?;
     }
-    Ok(fit_to_frame(
-        page.into_iter().map(member_out),
-        roost_protocol::current::Member::encoded_bound,
-        more,
-    ))
+    Ok(fit_to_frame(page.into_iter().map(member_out), protocol::Member::encoded_bound, more))
 }
 
 /// A member's rights, for the store.
-pub(crate) fn role(role: protocol::Role) -> model::Role {
+pub(crate) fn role(role: protocol::Role) -> roost_storage::members::Role {
     match role {
-        protocol::Role::Owner => model::Role::Owner,
-        protocol::Role::Admin => model::Role::Admin,
-        protocol::Role::Member => model::Role::Member,
+        protocol::Role::Owner => roost_storage::members::Role::Owner,
+        protocol::Role::Admin => roost_storage::members::Role::Admin,
+        protocol::Role::Member => roost_storage::members::Role::Member,
     }
 }
 
 /// A member's rights, for clients.
-pub(crate) fn role_out(role: model::Role) -> protocol::Role {
+pub(crate) fn role_out(role: roost_storage::members::Role) -> protocol::Role {
     match role {
-        model::Role::Owner => protocol::Role::Owner,
-        model::Role::Admin => protocol::Role::Admin,
-        model::Role::Member | model::Role::Muted => protocol::Role::Member,
+        roost_storage::members::Role::Owner => protocol::Role::Owner,
+        roost_storage::members::Role::Admin => protocol::Role::Admin,
+        roost_storage::members::Role::Member | roost_storage::members::Role::Muted => {
+            protocol::Role::Member
+        }
     }
 }
 
-pub(crate) fn change_out(change: model::MemberChange) -> protocol::MemberChange {
+pub(crate) fn change_out(change: roost_storage::members::MemberChange) -> protocol::MemberChange {
     match change {
-        model::MemberChange::Joined => protocol::MemberChange::Joined,
-        model::MemberChange::Left => protocol::MemberChange::Left,
-        model::MemberChange::Removed => protocol::MemberChange::Removed,
+        roost_storage::members::MemberChange::Joined => protocol::MemberChange::Joined,
+        roost_storage::members::MemberChange::Left => protocol::MemberChange::Left,
+        roost_storage::members::MemberChange::Removed => protocol::MemberChange::Removed,
     }
 }
 

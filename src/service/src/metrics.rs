@@ -23,8 +23,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use roost_cluster::{ClockTrust, Cluster};
-use roost_protocol::ErrorCode;
-use roost_protocol::current::RequestKind;
+use roost_protocol::{ErrorCode, RequestKind};
 use roost_storage::model::WebhookId;
 
 use self::certificate::CertificateMetrics;

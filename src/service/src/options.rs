@@ -25,6 +25,8 @@ pub type Supervisor = mpsc::UnboundedSender<NodeId>;
 pub struct EdgeOptions {
     /// Where clients connect: HTTP and WebSocket on TCP, QUIC on UDP, the same port.
     pub listen: SocketAddr,
+    /// Where metrics are served without a token.
+    pub metrics_listen: Option<SocketAddr>,
     /// The data folder.
     pub data: Option<PathBuf>,
     /// The HTTPS certificate, served in addition to the node's own.
@@ -106,6 +108,7 @@ impl EdgeOptions {
     pub fn on(listen: SocketAddr) -> Self {
         Self {
             listen,
+            metrics_listen: None,
             data: None,
             tls: None,
             acme_domains: Vec::new(),
@@ -157,6 +160,8 @@ impl From<&NodeConfig> for EdgeOptions {
         let websockets = files.saturating_sub(arrivals + http).max(MIN_CONNECTIONS);
         let sessions = config.max_connections.unwrap_or(defaults.max_sessions);
         Self {
+            metrics_listen: config.metrics_listen,
+            raises_default_limits: config.raises_default_limits,
             data: Some(config.data.clone()),
             tls: config.tls(),
             acme_domains: config.acme_domains.clone(),

@@ -9,7 +9,7 @@ use roost_cluster::jobs::{self, Job};
 use roost_config::quote::remote_error;
 use roost_outbound::{Client, Finding, Reach};
 use roost_protocol::ErrorBody;
-use roost_storage::limits::MAX_URL_BYTES;
+use roost_storage::webhooks::MAX_URL_BYTES;
 use serde_json::Value;
 
 use crate::errors::{bad_request, field};

@@ -1,10 +1,12 @@
 //! Reactions to messages.
 
-use roost_protocol::current::{Message, React, Reacting, Reaction, Reactions, ReactionsPage};
-use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
+use roost_protocol::{
+    CompactString, ErrorBody, ErrorCode, Message, React, Reacting, Reaction, Reactions,
+    ReactionsPage, build,
+};
 use roost_storage::command::Command;
-use roost_storage::model::{self, UserId};
-use roost_storage::store::HistoryRange;
+use roost_storage::messages::HistoryRange;
+use roost_storage::model::UserId;
 use serde_json::{Value, json};
 
 use crate::convert::{conversation_id, user_id};
@@ -77,7 +79,7 @@ impl Reads {
 }
 
 /// A message's reactions, for clients. One that nobody has any more keeps its slot in the store, and is left out.
-pub(crate) fn reactions_out(stored: Vec<model::Reaction>) -> Vec<Reaction> {
+pub(crate) fn reactions_out(stored: Vec<roost_storage::reactions::Reaction>) -> Vec<Reaction> {
     stored
         .into_iter()
         .filter(|it| it.count > 0)

@@ -1,8 +1,10 @@
 //! Read positions, unread counts, and who has read a message.
 
 use roost_api::conversations::ReadersQuery;
-use roost_protocol::current::{Label, MarkRead, Readers, ReadersPage, Unread, UnreadCount};
-use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
+use roost_protocol::{
+    CompactString, ErrorBody, ErrorCode, Label, MarkRead, Readers, ReadersPage, Unread,
+    UnreadCount, build,
+};
 use roost_storage::command::Command;
 use roost_storage::model::UserId;
 use roost_storage::{store, version};

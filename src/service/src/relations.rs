@@ -1,7 +1,7 @@
 //! Contacts, blocks, and names for other users.
 
-use roost_protocol::current::{self as protocol, Relations, RelationsPage, SetRelation};
-use roost_protocol::{ErrorBody, build};
+use roost_protocol as protocol;
+use roost_protocol::{ErrorBody, Relations, RelationsPage, SetRelation, build};
 use roost_storage::command::Command;
 use roost_storage::model::{self, UserId};
 use roost_storage::relations::RelationUpdate;
@@ -64,13 +64,16 @@ impl Reads {
 }
 
 /// Converts a stored relation to its protocol type.
-pub(crate) fn relation_out(user: model::UserId, relation: model::Relation) -> protocol::Relation {
-    let model::Relation { contact, text, remark, blocks } = relation;
+pub(crate) fn relation_out(
+    user: model::UserId,
+    relation: roost_storage::relations::Relation,
+) -> protocol::Relation {
+    let roost_storage::relations::Relation { contact, text, remark, blocks } = relation;
     let contact = match contact {
-        model::Contact::No => None,
-        model::Contact::Asked => Some(protocol::Contact::Asked),
-        model::Contact::Wanted => Some(protocol::Contact::Asks),
-        model::Contact::Yes => Some(protocol::Contact::Yes),
+        roost_storage::relations::Contact::No => None,
+        roost_storage::relations::Contact::Asked => Some(protocol::Contact::Asked),
+        roost_storage::relations::Contact::Wanted => Some(protocol::Contact::Asks),
+        roost_storage::relations::Contact::Yes => Some(protocol::Contact::Yes),
     };
     build!(protocol::Relation { user: user.into(), contact, text, remark, blocked: blocks })
 }

@@ -3,10 +3,10 @@
 use roost_api::reports::{Report, ReportsPage, ReportsQuery};
 use roost_api::{Deleted, Freshness};
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode, current as protocol};
+use roost_protocol::{self as protocol, ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 use roost_storage::reports::MessageReport;
-use roost_storage::{codec, model, version};
+use roost_storage::{codec, version};
 
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error, field};
@@ -16,7 +16,7 @@ use crate::requests::write::{Encoder, Write};
 use crate::{Backend, Service};
 
 const _: () =
-    assert!(roost_protocol::limits::MAX_REASON_BYTES == roost_storage::limits::MAX_REASON_BYTES);
+    assert!(roost_protocol::limits::MAX_REASON_BYTES == roost_storage::reports::MAX_REASON_BYTES);
 
 /// Reports that are read at a time: each may have a whole message.
 const BATCH_SIZE: usize = 16;
@@ -26,7 +26,7 @@ const UNKNOWN_SENDER: &str = "(unknown)";
 impl Write for protocol::Report {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let subject = match (&self.user, &self.conversation, self.seq) {
-            (Some(user), None, None) => model::Reported::User(user_id(user)?),
+            (Some(user), None, None) => roost_storage::reports::Reported::User(user_id(user)?),
             (None, Some(id), Some(seq)) if by.version >= version::LASTING_REPORTS => {
                 let mut report = MessageReport::new(
                     by.user.clone(),
@@ -39,7 +39,7 @@ impl Write for protocol::Report {
                 return Ok(Command::ReportMessage(Box::new(report)));
             }
             (None, Some(conversation), Some(seq)) => {
-                model::Reported::Message(conversation_id(conversation)?, seq)
+                roost_storage::reports::Reported::Message(conversation_id(conversation)?, seq)
             }
             _ => {
                 return Err(bad_request(
@@ -52,8 +52,8 @@ impl Write for protocol::Report {
 }
 
 /// A report, for moderators.
-pub(crate) fn report_out(report: model::Report) -> Report {
-    let model::Report { id, at_ms, reporter, user, reason, message } = report;
+pub(crate) fn report_out(report: roost_storage::reports::Report) -> Report {
+    let roost_storage::reports::Report { id, at_ms, reporter, user, reason, message } = report;
     let (conversation, mut message) =
         message.map(|(id, message)| (id.into(), message_out(message))).unzip();
     let (reporter, user) =

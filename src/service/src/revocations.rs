@@ -209,9 +209,7 @@ impl Service {
 }
 
 fn revocation(at_ms: u64) -> Revocation {
-    let mut revocation = Revocation::default();
-    revocation.revoked_at_ms = at_ms;
-    revocation
+    Revocation { revoked_at_ms: at_ms }
 }
 
 #[cfg(test)]

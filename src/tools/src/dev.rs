@@ -23,8 +23,7 @@ use clap::Args;
 use roost_cluster::host;
 use roost_config::keys::ClusterKeys;
 use roost_config::{
-    DEFAULT_DATA, DEFAULT_LISTEN, ExtraSettings, FILE_NAME, LOCK_FILE, PeerLatency, Settings,
-    path_parser,
+    DEFAULT_DATA, DEFAULT_LISTEN, FILE_NAME, LOCK_FILE, PeerLatency, Settings, path_parser,
 };
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
@@ -131,9 +130,8 @@ impl Dev {
             );
         }
         let log = self.log.filter(|filter| !filter.is_empty()).or(file.log);
-        let extra = ExtraSettings::default().merged(self.config.as_deref(), Some(".".as_ref()))?;
         Ok(Cluster {
-            metrics_listen: self.metrics_listen.or(extra.metrics_listen),
+            metrics_listen: self.metrics_listen.or(file.metrics_listen),
             nodes: self.nodes,
             port: self.port,
             data: self.data.or(file.data).unwrap_or_else(|| DEFAULT_DATA.into()),

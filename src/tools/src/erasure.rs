@@ -76,8 +76,7 @@ impl Erasure {
                 nodes.show(status.requested_ms).await
             }
             ErasureCommand::Deadline { deadline_ms, target } => {
-                let mut request = ErasureSettings::default();
-                request.deadline_ms = deadline_ms;
+                let request = ErasureSettings { deadline_ms };
                 print_deadline(&target.api()?.submit(Method::PUT, ERASURE_PATH, &request).await?);
                 Ok(())
             }

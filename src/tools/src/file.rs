@@ -8,7 +8,7 @@ use roost_api::files::{
     StoredFile,
 };
 use roost_config::ByteSize;
-use roost_storage::model::FileId;
+use roost_storage::files::FileId;
 
 use super::directory::{Listing, cell};
 use super::file_store;
@@ -88,8 +88,7 @@ enum FileCommand {
 
 fn quota(text: &str) -> Result<FileQuota, String> {
     let size = (text != "default").then(|| text.parse::<ByteSize>()).transpose()?;
-    let mut quota = FileQuota::default();
-    quota.quota_bytes = size.map(|size| size.0 as u64);
+    let quota = FileQuota { quota_bytes: size.map(|size| size.0 as u64) };
     Ok(quota)
 }
 

@@ -14,7 +14,7 @@ use reqwest::Method;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue, LOCATION};
 use roost_api::files::{FILE_PATH, UPLOAD_PATH, UPLOADS_PATH};
 use roost_client::protocol::Attachment;
-use roost_storage::model::FileId;
+use roost_storage::files::FileId;
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::time::Instant;

@@ -61,7 +61,6 @@ impl Description {
     }
 
     /// Changes only the client address in a folder's `node.toml`, since a start may yet fail on its other settings.
-    #[doc(hidden)]
     pub fn move_node(folder: &Path, client: String) -> anyhow::Result<()> {
         let path = folder.join(NODE_FILE);
         let mut found: Self = roost_config::parse_toml(&roost_config::read_text(&path)?)?;

@@ -9,19 +9,16 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
 use roost_api::conversations::{
-    CONVERSATION_PATH, CONVERSATIONS_PATH, Conversation, MEMBER_PATH, NewConversation,
+    CONVERSATION_PATH, CONVERSATIONS_PATH, ConversationDetails, CreateRequest, MEMBER_PATH,
     RETENTION_PATH, RetentionChange,
 };
 use roost_api::queues::{RETENTION_DRY_RUN_PATH, RetentionForecast};
-use roost_client::protocol::current::{Readers, ReadersPage};
 use roost_client::protocol::limits::MAX_PAGE;
-use roost_client::protocol::reply::{Created, MembersCount};
-use roost_client::protocol::request::{Conversations, CreateConversation};
 use roost_client::protocol::{
-    Additions, AnyAnswer, AnyOperation, CompactString, ConversationKind, Joining, OkBody,
-    Operation, Retention, WholeTerms, build,
+    CompactString, ConversationKind, Conversations, CreateConversation, Created, Joining,
+    MembersCount, Readers, ReadersPage, Retention, Terms, build,
 };
-use roost_client::{AddedCalls as _, Calls as _, Client, ClientError, Requests as _};
+use roost_client::{Calls as _, Client, ClientError, Requests as _};
 use roost_storage::model::{ConversationId, UserId};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -234,7 +231,7 @@ impl List {
         let found = as_user(&options, async |client| {
             let (mut found, mut after) = (Vec::new(), None);
             loop {
-                let request = Conversations { after, ..Conversations::default() };
+                let request = build!(Conversations { after });
                 let page = client.conversations(request).await?;
                 found.extend(page.conversations);
                 after = page.next;
@@ -268,7 +265,7 @@ impl List {
 impl Create {
     async fn run(self) -> anyhow::Result<()> {
         let ttl_ms = self.ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX));
-        let request = CreateConversation {
+        let request = build!(CreateConversation {
             kind: match self.kind {
                 Kind::Group => ConversationKind::Group,
                 Kind::Channel => ConversationKind::Channel,
@@ -277,24 +274,15 @@ impl Create {
             name: self.name.map(CompactString::from),
             retention: ttl_ms.map(|ttl_ms| Retention::Ttl { ttl_ms }),
             client_id: CompactString::new(format!("cli-{:032x}", rand::random::<u128>())),
-        };
-        let mut terms = WholeTerms::default();
-        terms.join = self.open.then_some(Joining::Anyone);
+            terms: build!(Terms { join: self.open.then_some(Joining::Anyone) })
+        });
         let made = match self.key {
-            Some(key) => create_keyed(&self.actor, request, key, terms).await?,
+            Some(key) => create_keyed(&self.actor, request, key).await?,
             None => {
-                let mut additions = Additions::default();
-                additions.terms = terms;
-                let operation =
-                    AnyOperation::Released(Operation::CreateConversation(request), additions);
-                match as_user(&self.actor.call_options()?, async |client| {
-                    client.call_any(operation.clone()).await
+                as_user(&self.actor.call_options()?, async |client| {
+                    client.create_conversation(request.clone()).await
                 })
                 .await?
-                {
-                    AnyAnswer::Released(OkBody::Created(made)) => made,
-                    _ => anyhow::bail!("invalid response from the node"),
-                }
             }
         };
         if self.json {
@@ -310,11 +298,10 @@ async fn create_keyed(
     actor: &Actor,
     request: CreateConversation,
     key: String,
-    terms: WholeTerms,
 ) -> anyhow::Result<Created> {
-    let CreateConversation { kind, members, name, retention, client_id } = request;
+    let CreateConversation { kind, members, name, retention, client_id, terms, .. } = request;
     let (owner, api) = actor.as_backend()?;
-    let params = NewConversation {
+    let params = CreateRequest {
         owner: Some(owner.into()),
         kind,
         members,
@@ -322,9 +309,8 @@ async fn create_keyed(
         retention,
         client_id: Some(client_id),
         key: Some(key.into()),
-        picture: None,
-        data: Default::default(),
         terms,
+        ..CreateRequest::default()
     };
     api.submit(Method::POST, CONVERSATIONS_PATH, &params).await
 }
@@ -348,7 +334,7 @@ impl ShowMembers {
             // Print the node's response unchanged, whatever its version.
             return json_line(&api.ask::<Value>(0, Method::GET, &path, None, deadline).await?);
         }
-        let found: Conversation = api.ask(0, Method::GET, &path, None, deadline).await?;
+        let found: ConversationDetails = api.ask(0, Method::GET, &path, None, deadline).await?;
         let mut rows = vec![["user", "role", "since"].map(str::to_owned)];
         rows.extend(found.members.iter().map(|member| {
             [name(&member.user).into_owned(), member.role.to_string(), time(member.joined_at_ms)]

@@ -2,9 +2,8 @@
 
 use clap::Args;
 use roost_client::protocol::limits::MAX_PAGE;
-use roost_client::protocol::request::History as Request;
-use roost_client::protocol::{CompactString, Message};
-use roost_client::{AddedCalls as _, Calls as _, Client, ClientError};
+use roost_client::protocol::{CompactString, History as Request, Message, build};
+use roost_client::{Calls as _, Client, ClientError};
 use roost_storage::model::ConversationId;
 
 use super::connect::as_user;
@@ -66,8 +65,7 @@ impl History {
         while more && found.len() < self.limit {
             let limit = (self.limit - found.len()).min(MAX_PAGE) as u32;
             let conversation = CompactString::from(self.conversation.as_str());
-            let request =
-                Request { conversation, before, after, limit: Some(limit), applied: None };
+            let request = build!(Request { conversation, before, after, limit: Some(limit) });
             let page = match self.thread {
                 Some(root) => client.thread(request, root).await?,
                 None => client.history(request).await?,

@@ -14,7 +14,6 @@ use roost_api::Removed;
 use roost_api::sign_in::{
     INVITATIONS_PATH, Invitation, Invitations, Invitee, NewInvitations, USER_INVITATIONS_PATH,
 };
-use roost_protocol::build;
 use roost_storage::model::UserId;
 
 use super::api::{Api, ApiError};
@@ -72,15 +71,16 @@ impl Invite {
                 .with_context(|| format!("cannot read {}", path.display()));
             bytes.map(|bytes| STANDARD.encode(bytes))
         };
-        let request = build!(NewInvitations {
+        let request = NewInvitations {
             people: Vec::from_iter(
-                self.user.map(|user| build!(Invitee { user: user.to_string(), name: self.name }))
+                self.user.map(|user| Invitee { user: user.to_string(), name: self.name }),
             ),
             csv_base64: self.csv.as_ref().map(read).transpose()?,
             existing: self.existing,
             confirmed: self.confirm.iter().map(UserId::to_string).collect(),
-            qr: self.json
-        });
+            qr: self.json,
+            ..Default::default()
+        };
         let made = api.submit::<Invitations>(Method::POST, INVITATIONS_PATH, &request).await;
         if self.csv.is_some()
             && let Err(why) = &made

@@ -3,7 +3,7 @@
 use anyhow::bail;
 use bytes::Bytes;
 use reqwest::Response;
-use roost_storage::limits::MAX_BODY_BYTES;
+use roost_storage::messages::MAX_BODY_BYTES;
 
 /// Longest response of a node, or line of an export, in bytes. Exports and backups are streamed, and have any length.
 pub const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;

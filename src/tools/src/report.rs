@@ -66,7 +66,7 @@ fn row(report: reports::Report) -> [String; 6] {
         |(conversation, message)| {
             let text = match message.expires_at_ms {
                 Some(0) => "[no copy]".to_owned(),
-                _ => message_text(&message.clone().into()),
+                _ => message_text(&message),
             };
             let seen = message.data.get(REPORTER_TEXT).map_or_else(String::new, |seen| {
                 format!(" [reporter's text, unverified: {}]", cell(Some(seen)))

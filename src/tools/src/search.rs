@@ -10,10 +10,10 @@ use roost_api::search::{
     SEARCH_PATH, SEARCH_REBUILD_PATH, SEARCH_SETTINGS_PATH, SEARCH_STATUS_PATH, SearchRequest,
     SearchSettings, SearchState, SearchStatus,
 };
-use roost_client::AddedCalls as _;
-use roost_client::protocol::CompactString;
-use roost_client::protocol::added::{self, SearchHit, SearchPage};
+use roost_client::Calls as _;
+use roost_client::protocol;
 use roost_client::protocol::limits::{DEFAULT_SEARCH_HITS, MAX_SEARCH_HITS};
+use roost_client::protocol::{CompactString, SearchHit, SearchPage};
 use roost_cluster::host::unix_ms;
 use roost_config::duration;
 use roost_storage::model::{ConversationId, UserId};
@@ -163,9 +163,9 @@ impl Search {
     /// Fetches pages until there are enough hits.
     async fn pages<E>(
         &self,
-        ask: impl AsyncFn(added::Search) -> Result<SearchPage, E>,
+        ask: impl AsyncFn(protocol::Search) -> Result<SearchPage, E>,
     ) -> Result<Vec<SearchPage>, E> {
-        let mut request = added::Search::new(self.words.join(" "));
+        let mut request = protocol::Search::new(self.words.join(" "));
         request.conversation = self.conversation.clone().map(CompactString::from);
         request.sender = self.sender.clone().map(CompactString::from);
         (request.from_ms, request.to_ms) = (self.since, self.until);
@@ -199,7 +199,7 @@ impl Search {
     }
 }
 
-fn for_backend(page: added::Search) -> SearchRequest {
+fn for_backend(page: protocol::Search) -> SearchRequest {
     let mut request = SearchRequest::default();
     (request.text, request.conversation, request.sender) =
         (page.text, page.conversation, page.sender);
@@ -223,7 +223,7 @@ fn line(hit: &SearchHit, marks: (&str, &str)) -> String {
         Some(body) => line += &format!(" {}", highlighted(body, &hit.ranges, marks)),
         None => line += &format!(" ({} bytes)", message.body.len()),
     }
-    for (index, file) in (0..).zip(message.files()) {
+    for (index, file) in (0..).zip(&message.files) {
         let ranges = hit.files.iter().find(|it| it.index == index).map_or(&[][..], |it| &it.ranges);
         line += &format!(" [file {} {}]", name(&file.id), highlighted(&file.name, ranges, marks));
     }
@@ -263,8 +263,7 @@ fn parse_time(input: &str, time_of_day: &str) -> anyhow::Result<u64> {
 
 /// Turns search on or off for a cluster.
 async fn set(api: &Api, enabled: bool) -> anyhow::Result<()> {
-    let mut request = SearchSettings::default();
-    request.enabled = enabled;
+    let request = SearchSettings { enabled };
     api.submit::<SearchSettings>(Method::PUT, SEARCH_SETTINGS_PATH, &request).await.map(drop)
 }
 

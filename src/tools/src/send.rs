@@ -7,14 +7,14 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{ArgGroup, Args};
 use data_encoding::{BASE64, HEXLOWER};
 use reqwest::Method;
-use roost_api::conversations::{MESSAGES_PATH, NewMessage};
+use roost_api::conversations::{MESSAGES_PATH, SendRequest};
 use roost_client::Requests as _;
-use roost_client::protocol::current;
-use roost_client::protocol::reply::Sent;
-use roost_client::protocol::request::SendMessage;
-use roost_client::protocol::{Body, CompactString, FileRef, Target as Recipient};
+use roost_client::protocol::{
+    Body, CompactString, FileRef, SendMessage, Sent, Target as Recipient, build,
+};
 use roost_config::path_parser;
-use roost_storage::limits::{MAX_BODY_BYTES, MAX_FILES_PER_MESSAGE};
+use roost_storage::files::MAX_FILES_PER_MESSAGE;
+use roost_storage::messages::MAX_BODY_BYTES;
 use roost_storage::model::{ClientId, ConversationId, UserId};
 use sha2::{Digest as _, Sha256};
 
@@ -101,25 +101,26 @@ impl Send {
             None => CompactString::new(format!("cli-{:032x}", rand::random::<u128>())),
         };
         let body = body(self.text.clone().unwrap_or_default())?;
-        let body = body
-            .with_files(self.upload(&client_id).await?)
-            .in_thread(self.thread)
-            .streaming(self.stream);
-        let message =
-            SendMessage { target: recipient, client_id, body, content_type: None, ttl_ms: None };
+        let files = self.upload(&client_id).await?;
+        let message = build!(SendMessage {
+            target: recipient,
+            client_id,
+            body,
+            files,
+            thread: self.thread,
+            streaming: self.stream,
+            keep_unread: self.keep_unread
+        });
         // Retries are deduplicated by the client ID.
         let sent = match &self.conversation {
             Some(conversation) if self.system => {
                 self.send_system_message(conversation, message).await?
             }
             _ => {
-                let mut message = current::SendMessage::from(message);
-                message.keep_unread = self.keep_unread;
                 as_user(&self.actor.call_options()?, async |client| {
                     client.request(message.clone()).await
                 })
                 .await?
-                .into()
             }
         };
         if self.stream {
@@ -144,14 +145,14 @@ impl Send {
         message: SendMessage,
     ) -> anyhow::Result<Sent> {
         let (sender, api) = self.actor.as_backend()?;
-        let request = NewMessage {
+        let request = SendRequest {
             sender: Some(sender.into()),
             client_id: message.client_id,
             body_base64: Some(BASE64.encode(message.body.as_bytes())),
             system: true,
             notify: self.notify,
             thread: self.thread,
-            ..NewMessage::default()
+            ..SendRequest::default()
         };
         let path = MESSAGES_PATH.fill([&conversation]);
         api.submit(Method::POST, &path, &request).await

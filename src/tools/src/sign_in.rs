@@ -8,7 +8,6 @@ use roost_api::Removed;
 use roost_api::sign_in::{
     BINDING_PATH, SETTINGS_PATH, SignInProvider, SignInSettings, SignInStatus,
 };
-use roost_protocol::build;
 use roost_storage::model::UserId;
 
 use super::output::{aligned, name, note, pretty_json, say, text};
@@ -126,7 +125,7 @@ impl Set {
         } = self;
         let provider = self.issuer.zip(self.client_id).map(|(issuer, client_id)| {
             let session_s = self.session.map(|time| time.as_secs());
-            build!(SignInProvider {
+            SignInProvider {
                 issuer,
                 client_id,
                 client_secret,
@@ -135,10 +134,10 @@ impl Set {
                 scopes,
                 groups_claim,
                 user_claim,
-                session_s
-            })
+                session_s,
+            }
         });
-        let settings = build!(SignInSettings { url, join, provider });
+        let settings = SignInSettings { url, join, provider };
         self.target.api()?.submit(Method::PUT, SETTINGS_PATH, &settings).await
     }
 }

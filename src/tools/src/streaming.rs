@@ -4,11 +4,9 @@ use std::io::Read as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use roost_client::protocol::reply::Sent;
-use roost_client::protocol::request::Edit;
-use roost_client::protocol::{Additions, AnyOperation, ErrorCode, Operation, format_compact};
-use roost_client::{AddedCalls as _, Client, ClientError, ClientOptions};
-use roost_storage::limits::MAX_BODY_BYTES;
+use roost_client::protocol::{Edit, ErrorCode, Sent, build, format_compact};
+use roost_client::{Calls as _, Client, ClientError, ClientOptions};
+use roost_storage::messages::MAX_BODY_BYTES;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -26,11 +24,14 @@ pub(crate) async fn from_stdin(options: &ClientOptions, sent: &Sent) -> anyhow::
     as_user(options, async |client| {
         let input = &mut *state.lock().await;
         input.forward(client, sent).await?;
-        let (conversation, body) = (sent.conversation.clone(), input.text().into());
-        let edit = Edit { conversation, seq: sent.seq, client_id: client_id.clone(), body };
-        let mut additions = Additions::default();
-        additions.interrupted = input.failure.is_some();
-        client.call_any(AnyOperation::Released(Operation::Edit(edit), additions)).await
+        let edit = build!(Edit {
+            conversation: sent.conversation.clone(),
+            seq: sent.seq,
+            client_id: client_id.clone(),
+            body: Some(input.text().into()),
+            interrupted: input.failure.is_some()
+        });
+        client.edit(edit).await
     })
     .await?;
     match state.into_inner().failure {

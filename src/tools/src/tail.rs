@@ -10,9 +10,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use roost_client::protocol::limits::MAX_WINDOW;
-use roost_client::protocol::reply::Connected;
 use roost_client::protocol::{
-    CompactString, Contact, DeviceKind, Item, ItemContent, Message, Reacted, Relation,
+    CompactString, Connected, Contact, DeviceKind, Item, ItemContent, Message, Reacted, Relation,
 };
 use roost_client::{
     Calls as _, Client, ClientError, ClientOptions, Delivery, Items, Link as State,
@@ -407,7 +406,7 @@ fn format_item(item: &Item) -> String {
 
 /// Describes a relation.
 fn format_relation(relation: &Relation) -> String {
-    let Relation { user, contact, text, remark, blocked } = relation;
+    let Relation { user, contact, text, remark, blocked, .. } = relation;
     let user = name(user);
     let mut words = match contact {
         None => format!("{user} is not a contact"),
@@ -439,15 +438,14 @@ fn body(message: &Message) -> String {
         None => format!("({} bytes)", message.body.len()),
     };
     let files = message
-        .files()
+        .files
         .iter()
         .map(|it| format!("[file {} {}, {} bytes]", name(&it.id), name(&it.name), it.size));
-    let status = message.status();
     let marks = [
-        status.thread.map(|root| format!("[in thread {root}]")),
-        (status.reply_count > 0).then(|| format!("[replies: {}]", status.reply_count)),
-        status.streaming.then(|| "[streaming]".to_owned()),
-        status.interrupted.then(|| "[interrupted]".to_owned()),
+        message.thread.map(|root| format!("[in thread {root}]")),
+        (message.reply_count > 0).then(|| format!("[replies: {}]", message.reply_count)),
+        message.streaming.then(|| "[streaming]".to_owned()),
+        message.interrupted.then(|| "[interrupted]".to_owned()),
     ];
     Some(body)
         .filter(|body| !body.is_empty())
@@ -461,19 +459,20 @@ fn body(message: &Message) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use roost_client::protocol::build;
 
     fn item(body: impl Into<roost_client::protocol::Body>) -> Item {
-        let message = Message {
+        let message = build!(Message {
             seq: 7,
             sender: "alice".into(),
             at_ms: 1_760_000_000_000,
             body: body.into(),
-            content_type: None,
-            client_id: "x".into(),
-            expires_at_ms: None,
-            more: None,
-        };
-        Item { seq: 41, content: ItemContent::Message { conversation: "d-1".into(), message } }
+            client_id: "x".into()
+        });
+        build!(Item {
+            seq: 41,
+            content: ItemContent::Message { conversation: "d-1".into(), message }
+        })
     }
 
     #[test]

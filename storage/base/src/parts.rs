@@ -28,7 +28,6 @@ pub const FOLDER: &str = "files/v1";
 /// The file name prefix of parts being written.
 const DRAFT: &str = "draft-";
 /// The approximate allocation unit of a file system.
-#[doc(hidden)]
 pub const BLOCK_BYTES: u64 = 4_096;
 /// Parts leave a twentieth of the inodes to the log and the store, within these bounds.
 const RESERVED_INODES: (u64, u64) = (128, 10_000);

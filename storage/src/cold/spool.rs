@@ -24,7 +24,6 @@ const TARGET_FILES: u64 = 128;
 const MAX_RECORD_BYTES: usize = 1024 * 1024;
 
 /// The received part of a transfer. After an error it must be discarded or opened again.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Spool {
     pub(super) disk: Arc<dyn Disk>,

@@ -19,7 +19,6 @@ pub struct Batch {
 
 /// The header of a range of commands from one forwarded batch. Each is applied once, even if the log has duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Forwarded {
     /// The random ID of the process that forwarded the batch.
     pub origin: u64,
@@ -45,7 +44,6 @@ impl Forwarded {
 
 /// The header of a batch that was forwarded while its predecessor was in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Pipelined {
     /// The range of commands.
     pub run: Forwarded,

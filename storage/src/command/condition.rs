@@ -169,7 +169,6 @@ impl Command {
 
     /// Like [`Self::only_if`], with a second condition. If only that one fails, the rejection is `Forbidden`, so that
     /// the proposer can tell.
-    #[doc(hidden)]
     pub fn only_if_both(self, first: Condition, second: Condition) -> Self {
         Self::If { condition: first, then: Guarded(Box::new(self.only_if(second))) }
     }

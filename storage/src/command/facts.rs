@@ -89,11 +89,6 @@ macro_rules! commands {
                 }
             }
 
-            /// A compatibility alias of [`Self::required_version`].
-            pub fn rules(&self) -> u32 {
-                self.required_version()
-            }
-
             /// Whose queues it writes to.
             pub fn reach(&self) -> Reach<'_> {
                 match self {

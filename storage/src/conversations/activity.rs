@@ -232,7 +232,6 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    #[doc(hidden)]
     pub fn active_at_ms(&self, user: &UserId, id: &ConversationId) -> Result<Option<u64>, Fault> {
         match self.imported_ms(user, id)? {
             Some(at_ms) => Ok(Some(at_ms)),

@@ -207,7 +207,6 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    #[doc(hidden)]
     pub fn stale_at_ms(
         &self,
         user: &UserId,

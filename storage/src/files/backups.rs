@@ -29,7 +29,6 @@ pub const LOG_HOLD: u64 = 0;
 
 /// The files that one backup protects from deletion.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BackupHold {
     /// The log entries that completed its files.
     pub entries: RangeInclusive<u64>,
@@ -61,7 +60,6 @@ impl RetainedFile {
 
 /// The action that a backup must take for a listed part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum BackupNeed {
     /// Save it.
     Save,

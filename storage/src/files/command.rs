@@ -18,7 +18,6 @@ use crate::users::ERASE_WORK;
 
 /// A change of a file, of a quota, or of what backups hold.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum FileCommand {
     /// Begins an upload or finds it again, and admits an attempt. `quota` applies to an owner who has none of its own.
     Begin {

@@ -19,7 +19,6 @@ const UNINDEXED_PER_PAGE: u64 = 1_000;
 
 /// A page of a conversation's files.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct ConversationFiles {
     /// Each with its message's sequence, in that order. The conversation's picture has 0.
     pub files: Vec<(u64, FileRecord)>,
@@ -29,7 +28,6 @@ pub struct ConversationFiles {
 
 /// Disk usage of files, for planning eviction.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct FileSpace {
     /// Bytes of files referenced by messages and pictures, except those that move to the bucket.
     pub held: u64,

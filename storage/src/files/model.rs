@@ -116,7 +116,6 @@ impl FileRecord {
 
 /// What is recorded beside a [`FileRecord`] since version 13.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FileDetails {
     /// The attempts that may commit parts, the oldest first; `None` while any may.
     pub attempts: Option<Vec<u64>>,

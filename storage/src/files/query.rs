@@ -43,7 +43,6 @@ pub fn parts_of_snapshot_file(
 
 /// An uploaded file, as recorded in a snapshot.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SnapshotFile {
     /// Whether its upload had ended.
     pub is_complete: bool,
@@ -67,7 +66,6 @@ pub fn files_of_snapshot_file(
 ///
 /// # Errors
 /// The stream is unreadable or invalid.
-#[doc(hidden)]
 pub fn files_of_snapshot(
     source: &mut dyn std::io::Read,
     shard: ShardId,

@@ -23,7 +23,6 @@ use crate::{Fault, conversations, members, version};
 /// The record of an import that was opened to members. Imports from before
 /// [`version::IMPORT_CORRECTIONS`] have none, and count as used.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Opened {
     /// See [`Details::outline`](super::Details::outline).
     pub outline: u128,

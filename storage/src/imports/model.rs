@@ -21,7 +21,6 @@ use crate::version;
 
 /// What a `Command::Import` does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Import {
     /// Creates a user. Sets the profile unless the user has one or an earlier import supplied one.
     User {
@@ -74,7 +73,6 @@ pub enum Import {
 
 /// Step fields added after the format of [`Step`] was released.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Details {
     /// With [`Step::Open`]: the importer's hash of the description and all members; 0 for none.
     pub outline: u128,
@@ -88,7 +86,6 @@ pub struct Details {
 
 /// A former member's restrictions, which apply again on rejoining.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FormerMember {
     pub user: UserId,
     pub muted_until_ms: u64,
@@ -103,7 +100,6 @@ impl FormerMember {
 
 /// A limit on a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Restriction {
     Suspension,
     /// Signs out one device, or all.
@@ -126,7 +122,6 @@ pub enum Restriction {
 
 /// Names a conversation before it has an ID, so that its steps need not wait for each other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Source {
     Direct([UserId; 2]),
     /// By its key.
@@ -165,7 +160,6 @@ impl Source {
 
 /// An import's progress.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Position {
     pub messages: u64,
     /// The importer's hash of these messages. The store only compares it.
@@ -180,7 +174,6 @@ impl Position {
 
 /// One step of a conversation's import.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Step {
     /// Appends to a held conversation; `hash` is that of the new position.
     Messages { messages: Vec<ImportedMessage>, hash: u128 },
@@ -192,7 +185,6 @@ pub enum Step {
 
 /// A message. Times are in milliseconds since the Unix epoch, and none is in the future.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ImportedMessage {
     pub sender: UserId,
     pub client_id: ClientId,
@@ -235,7 +227,6 @@ impl ImportedMessage {
 /// The metadata set when a conversation is opened. A direct conversation has no bans, and
 /// without a key no picture, data or permissions (`terms`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Description {
     pub created_at_ms: u64,
     pub name: Option<String>,
@@ -250,7 +241,6 @@ pub struct Description {
 
 /// A member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ImportedMember {
     pub user: UserId,
     /// An owner becomes an admin, unless it is the first member of [`Step::Open`]. A direct conversation ignores it.
@@ -297,7 +287,6 @@ impl ImportedMember {
 
 /// One aspect of a relation. A block by either user prevents `Contact` and `Request`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ImportedRelation {
     /// They are each other's contacts.
     Contact,

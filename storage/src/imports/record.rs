@@ -16,7 +16,6 @@ const RECORD_LABEL: &str = "an import";
 
 /// An import's stage, which determines the steps that it accepts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Stage {
     /// The conversation has no members yet. Non-import commands can only delete it.
     #[default]
@@ -28,7 +27,6 @@ pub enum Stage {
 
 /// A conversation's import. It lasts until the conversation is deleted. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ImportRecord {
     pub stage: Stage,
     pub position: Position,

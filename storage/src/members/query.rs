@@ -125,7 +125,6 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    #[doc(hidden)]
     pub fn has_few_members(&self, id: &ConversationId) -> Result<bool, Fault> {
         Ok(self.member_count(id)? <= 32)
     }

@@ -39,7 +39,6 @@ pub(crate) struct Edit {
 
 /// An edit that depends on the message's version, or streams the message again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct VersionedEdit {
     pub end: StreamingEnd,
     /// The [version](Message::version) that the message must have. For a user, only what the edit replaces must be as it was then.

@@ -17,7 +17,6 @@ use crate::{Fault, signals, threads};
 
 /// An edit that may end a streaming message. The text streamed so far is not in the log, so the proposer supplies it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StreamingEnd {
     pub edit: Amendment,
     /// The text so far. It becomes the body if the edit has none, and interrupts the streaming.

@@ -52,7 +52,6 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    #[doc(hidden)]
     pub fn push_token_holder(
         &self,
         user: &UserId,
@@ -133,14 +132,6 @@ impl View<'_> {
     pub fn device_metadata(&self, user: &UserId) -> Result<Vec<(DeviceId, Bytes)>, Fault> {
         let entries = self.metadata_after(keys::push_tokens_of(user), &[], MAX_DEVICES_PER_USER)?;
         entries.into_iter().map(metadata::with_trailing_id).collect()
-    }
-
-    /// A compatibility alias of [`Self::device_metadata`].
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier.
-    pub fn notes_of_devices(&self, user: &UserId) -> Result<Vec<(DeviceId, Bytes)>, Fault> {
-        self.device_metadata(user)
     }
 
     /// A page of members' preferences after `after`, in ID order. Omits members with the defaults.

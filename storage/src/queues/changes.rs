@@ -14,7 +14,6 @@ const MAX_SPANS: usize = 20_000;
 
 /// What has changed in a conversation, from less to more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Changed {
     /// Its details, a read position or other members.
     Details,

@@ -16,7 +16,6 @@ const MAX_READERS: usize = 16;
 
 /// An unedited message without optional fields, which is therefore identical for all readers.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct PlainMessage<'a> {
     /// Its sequence in the queue.
     pub seq: u64,

@@ -77,7 +77,6 @@ pub(crate) fn erase(
 }
 
 /// The position of a scan for unused reactions.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct UnusedReactionScan {
     /// The last key read of the messages, or then of the index.
@@ -108,7 +107,6 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    #[doc(hidden)]
     pub fn unused_reactions(&self, scan: &mut UnusedReactionScan) -> Result<Vec<Command>, Fault> {
         let mut found = Vec::new();
         let mut completes_index = false;

@@ -13,13 +13,13 @@ use std::collections::BTreeSet;
 use self::index::{ReadIndex, Status};
 use crate::Fault;
 use crate::limits::MAX_PAGE;
-use crate::model::{ConversationId, Message, UserId};
+use crate::messages::Message;
+use crate::model::{ConversationId, UserId};
 use crate::store::View;
 use crate::store::lookup::Lookup as _;
 
 /// Which page of a message's recipients to list.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct ReadersQuery<'a> {
     /// List those who have not read the message.
     pub unread: bool,
@@ -39,7 +39,6 @@ impl ReadersQuery<'_> {
 
 /// A page of a message's recipients, and their counts at the same moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReadersPage {
     pub read_count: usize,
     pub unread_count: usize,

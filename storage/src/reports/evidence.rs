@@ -25,7 +25,6 @@ pub const REPORTER_TEXT: &str = "roost.reporter_text";
 
 /// A request to report a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct MessageReport {
     pub reporter: UserId,
     pub conversation: ConversationId,

@@ -10,9 +10,10 @@ use super::limits::{EXPIRED_KEPT_MS, RELEASE_STEP};
 use super::policy::{Backlogs, DeletionPolicy, Reasons};
 use super::retained::Retained as _;
 use crate::engine::{Compacted, Goal};
+use crate::files::FileSearch;
 use crate::model::{ConversationId, SettingId};
 use crate::store::lookup::Lookup;
-use crate::store::{FileSearch, MetadataKey, Store, View};
+use crate::store::{MetadataKey, Store, View};
 use crate::{Fault, version};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -150,7 +151,6 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    #[doc(hidden)]
     pub fn erasure_setting(&self) -> Result<Setting, Fault> {
         let stored = self.metadata(&Setting::key())?;
         Ok(stored.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default())

@@ -16,7 +16,6 @@ pub(crate) mod release;
 pub(crate) mod trim;
 pub(crate) mod eviction;
 pub(crate) mod eviction_plan;
-#[doc(hidden)]
 pub mod erasure;
 
 pub use self::eviction::{EvictStep, Eviction, Shortage};

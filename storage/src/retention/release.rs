@@ -252,7 +252,6 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    #[doc(hidden)]
     pub fn delivered_to(
         &self,
         id: &ConversationId,

@@ -17,10 +17,6 @@ use crate::version;
 pub const FIRST_VERSION: u32 = version::INITIAL;
 /// The newest state machine version that this build knows.
 pub const NEWEST_VERSION: u32 = version::NEWEST;
-/// A compatibility alias of [`FIRST_VERSION`].
-pub const FIRST_RULES: u32 = FIRST_VERSION;
-/// A compatibility alias of [`NEWEST_VERSION`].
-pub const NEWEST_RULES: u32 = NEWEST_VERSION;
 
 /// The active version, and the state added in version 2.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

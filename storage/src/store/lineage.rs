@@ -49,7 +49,6 @@ impl Lineage {
     ///
     /// # Errors
     /// What is wrong with that frame.
-    #[doc(hidden)]
     pub fn of_snapshot_start(mut start: &[u8], shard: ShardId) -> Result<Self, Fault> {
         Ok(Self::of(&State::decode(cold::SnapshotReader::new(&mut start, shard)?.meta())?))
     }
@@ -78,7 +77,6 @@ impl Lineage {
     }
 
     /// Whether this state is at least as far as `earlier`, and provably does not descend from it.
-    #[doc(hidden)]
     pub fn contradicts(&self, earlier: &Self) -> bool {
         // A full list may have dropped the other's epoch.
         let has_all_epochs = self.lives.len() < MAX_LIVES;

@@ -193,7 +193,6 @@ impl Store {
     ///
     /// # Errors
     /// A [`Fault`] of the disk.
-    #[doc(hidden)]
     pub fn open_spool(&self) -> Result<Spool, Fault> {
         // The small states of tests get several pieces too.
         self.cold.open_spool((self.thresholds() != super::Thresholds::SHIPPED).then_some(4_096))
@@ -203,7 +202,6 @@ impl Store {
     ///
     /// # Errors
     /// Why it cannot be installed.
-    #[doc(hidden)]
     pub fn check_spool(&self, spool: &Spool) -> Result<AppliedState, Fault> {
         let state = spool.verify(self.cold.shard())?;
         self.guard_recoverable(|| self.cold.look_for_room(self.cold.space_to_install(spool)?))?;
@@ -214,7 +212,6 @@ impl Store {
     ///
     /// # Errors
     /// The spool cannot be read.
-    #[doc(hidden)]
     pub fn is_contradicted_by(&self, spool: &Spool) -> Result<bool, Fault> {
         Ok(spool.lineage(self.cold.shard())?.contradicts(&self.lineage()))
     }
@@ -223,7 +220,6 @@ impl Store {
     ///
     /// # Errors
     /// Any [`Fault`] stops the store.
-    #[doc(hidden)]
     pub fn install_spool(&self, spool: Spool) -> Result<AppliedState, Fault> {
         self.replace_state(|| self.cold.install_spool(spool))
     }

@@ -248,12 +248,4 @@ impl View<'_> {
     pub fn metadata(&self, key: &MetadataKey) -> Result<Option<Bytes>, Fault> {
         self.metadata_at(&keys::metadata(key))
     }
-
-    /// A compatibility alias of [`Self::metadata`].
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier.
-    pub fn note(&self, key: &MetadataKey) -> Result<Option<Bytes>, Fault> {
-        self.metadata(key)
-    }
 }

@@ -69,7 +69,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 
-pub use self::epochs::{FIRST_RULES, FIRST_VERSION, NEWEST_RULES, NEWEST_VERSION};
+pub use self::epochs::{FIRST_VERSION, NEWEST_VERSION};
 use self::health::{AbortGuard, Health};
 use self::hot::Hot;
 pub use self::inspect::{Inspection, Share};
@@ -95,15 +95,16 @@ use crate::Fault;
 use crate::cold::{Cold, engine_reads};
 pub use crate::cold::{INCOMING_PREFIX, Spool};
 use crate::command::Batch;
-use crate::conversations::ConversationRecord;
+use crate::conversations::{ConversationRecord, ConversationSummary};
 use crate::devices::DeviceRecord;
 use crate::engine::Engine;
 use crate::fs::Disk;
 use crate::members::Members;
 use crate::messages::segments::SegmentCache;
+use crate::messages::{HistoryPage, HistoryRange};
 use crate::model::{ConversationId, DeviceId, LogPosition, UserId};
+use crate::queues::{QueueBounds, QueuePage};
 pub use crate::receipts::readers::{ReadersPage, ReadersQuery};
-pub use crate::released::store::*;
 use crate::streams::model::Streams;
 use crate::webhooks::FeedStatus;
 

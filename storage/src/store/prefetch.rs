@@ -37,7 +37,6 @@ impl Upcoming {
 
 /// Reads from the engine since the store was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ColdReadCounts {
     /// Those made for entries before they were applied.
     pub prefetched: u64,
@@ -80,7 +79,6 @@ impl Store {
     }
 
     /// A small query's result, if it needs neither the engine nor to wait, and succeeds. `ask` may also decline.
-    #[doc(hidden)]
     pub fn view_if_cached<T>(
         &self,
         ask: impl FnOnce(&View<'_>) -> Result<Option<T>, Fault>,

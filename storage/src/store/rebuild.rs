@@ -17,7 +17,6 @@ const GARBAGE_DIVISOR: u64 = 4;
 const MAX_GARBAGE_BYTES: u64 = 48 << 20;
 
 /// A closed store on sled.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct SledStore<'a> {
     pub disk: &'a dyn Disk,
@@ -58,25 +57,21 @@ impl SledStore<'_> {
 
 impl Store {
     /// Records the bytes that the recovery copy may add to the disk: for good, and during a rebuild.
-    #[doc(hidden)]
     pub fn note_copy_space(&self, spare: u64, max: u64) {
         self.cold.note_copy_space(spare, max);
     }
 
     /// Whether its engine has a recovery copy.
-    #[doc(hidden)]
     pub fn has_copy(&self) -> bool {
         self.cold.has_copy()
     }
 
     /// Whether its engine needs a recovery copy, and the disk has no space for one.
-    #[doc(hidden)]
     pub fn lacks_space_for_copy(&self) -> bool {
         self.cold.lacks_space_for_copy()
     }
 
     /// The disk space that must stay free for the next checkpoint, beyond the fixed reserve.
-    #[doc(hidden)]
     pub fn checkpoint_reserve(&self) -> u64 {
         if !self.cold.needs_copy() {
             return 0;
@@ -86,7 +81,6 @@ impl Store {
     }
 
     /// Whether a rebuild is running.
-    #[doc(hidden)]
     pub fn is_rebuilding(&self) -> bool {
         self.is_rebuilding.load(Ordering::Relaxed)
     }

@@ -22,7 +22,6 @@ const LONG_LOG_BYTES: u64 = 32 * 1024 * 1024;
 const LOW_SPACE_LOG_BYTES: u64 = 8 * 1024 * 1024;
 
 /// The log since the last scheduled checkpoint.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default)]
 pub struct LogTail {
     /// Its applied entries.
@@ -32,7 +31,6 @@ pub struct LogTail {
 }
 
 /// A maintenance task that is due.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Chore {
     /// [`Store::checkpoint`].
@@ -42,7 +40,6 @@ pub enum Chore {
 }
 
 /// One node's schedule. Times count from its start.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Schedule {
     max_entries: u64,

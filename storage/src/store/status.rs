@@ -24,11 +24,6 @@ impl Store {
         self.health.diagnosis() == Some(Diagnosis::FullDisk)
     }
 
-    /// An alias of [`Self::active_version`], kept for compatibility.
-    pub fn rules(&self) -> u32 {
-        self.active_version()
-    }
-
     /// A number that grows with each change of a [setting](crate::store::MetadataKey::Setting); `None` before version 6.
     /// Settings that are read after this call are at least as new as it.
     pub fn settings_version(&self) -> Option<u64> {

@@ -13,7 +13,6 @@ use crate::streams::{MAX_SUBSCRIPTIONS, STREAM_BLOCK_EVENTS, STREAM_MEMBERS};
 
 /// A store's thresholds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Thresholds {
     /// A conversation with more members uses a shared event stream instead of per-member fan-out.
     pub stream_members: usize,

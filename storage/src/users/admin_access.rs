@@ -20,7 +20,6 @@ const WHAT: &str = "an administrator's access";
 
 /// A change that revokes a name's tokens, or admits them again. Stored in the log, so a new variant goes last.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum AccessChange {
     /// See [`Command::SignOut`].
     SignOut { device: Option<DeviceId>, at_ms: u64 },
@@ -46,7 +45,6 @@ impl AccessChange {
 
 /// The revocations that apply to an administrator's tokens. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct AdminAccess {
     pub suspended_at_ms: Option<u64>,
     pub is_deleted: bool,

@@ -21,7 +21,6 @@ use crate::{Fault, notifications, presence, version};
 
 /// A change of how a user signs in.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum SignInChange {
     /// Binds an account to the user. It is rejected as `Changed` if either is bound to another.
     Bind(u128),

@@ -6,11 +6,13 @@ use proptest::option;
 use proptest::prelude::*;
 use roost_storage::Fault;
 use roost_storage::codec::{self, decode, decode_batch, encode, encode_batch};
-use roost_storage::command::{Actor, Attempt, Batch, Command, Target};
+use roost_storage::command::{Actor, Attempt, Batch, Command};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::devices::DeviceKind;
 use roost_storage::limits::{MAX_BATCH_COMMANDS, MAX_ENTRY_BYTES, MAX_ID_BYTES};
-use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Message, Retention, UserId,
-};
+use roost_storage::messages::{Message, Target};
+use roost_storage::model::{ClientId, ConversationId, DeviceId, UserId};
+use roost_storage::retention::Retention;
 
 fn id_text() -> impl Strategy<Value = String> {
     "[a-zA-Z0-9äß→_:.-]{1,20}"

@@ -14,17 +14,19 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{
-    Actor, Attempt, Batch, Command, Condition, Description, Forwarded, Ground, Pipelined, Relating,
-    Restraint, Revision, Target, Wanted, Wanting,
+    Actor, Attempt, Batch, Command, Condition, Forwarded, Ground, Pipelined,
 };
+use roost_storage::conversations::{ConversationKind, ConversationUpdate, Who};
+use roost_storage::devices::DeviceKind;
 use roost_storage::engine::Change;
-use roost_storage::eviction::{EvictStep, Eviction, Shortage};
-use roost_storage::feed::FeedKept;
-use roost_storage::model::{
-    Contact, ConversationKind, DeviceKind, Erasing, Extras, MemberChange, Retention, Role, Tone,
-    Trace, Who,
-};
-use roost_storage::note::About;
+use roost_storage::members::{MemberChange, MuteOrBan, Role};
+use roost_storage::messages::{Extras, PostRequest, Revision, Target, Tone};
+use roost_storage::notifications::PreferencesUpdate;
+use roost_storage::relations::{Contact, RelationUpdate};
+use roost_storage::retention::{EvictStep, Eviction, Retention, Shortage};
+use roost_storage::store::MetadataKey;
+use roost_storage::users::{Erasing, Trace};
+use roost_storage::webhooks::FeedKept;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -118,7 +120,7 @@ fn commands(vectors: &mut Vectors) {
                 answers: vec![answer()]
             },
             Note: Command::Note {
-                about: About::Device(user("bob"), device()),
+                about: MetadataKey::Device(user("bob"), device()),
                 value: Some(Bytes::from_static(b"ho")),
             },
             Post: Command::Post {
@@ -126,7 +128,7 @@ fn commands(vectors: &mut Vectors) {
                 client_id: client_id(),
                 attempt: Attempt(1),
                 asked: Some([0xee; 16]),
-                wanted: Wanted::Edit {
+                wanted: PostRequest::Edit {
                     conversation: group(),
                     seq: 7,
                     body: Bytes::from_static(b"ho"),
@@ -143,7 +145,7 @@ fn commands(vectors: &mut Vectors) {
                 actor: Actor::Admin,
                 conversation: group(),
                 version: Some(3),
-                wanted: Description {
+                wanted: ConversationUpdate {
                     name: Some("Lunch".into()),
                     picture: Some("https://a/b".into()),
                     data: Some([("color".into(), "red".into())].into()),
@@ -159,7 +161,7 @@ fn commands(vectors: &mut Vectors) {
             Relate: Command::Relate {
                 user: user("alice"),
                 other: user("bob"),
-                wanted: Relating {
+                wanted: RelationUpdate {
                     contact: Some(true),
                     text: Some("hi".into()),
                     remark: None,
@@ -170,7 +172,7 @@ fn commands(vectors: &mut Vectors) {
                 actor: Actor::Admin,
                 conversation: group(),
                 user: user("bob"),
-                wanted: Restraint::Muted { until_ms: 1_760_000_000_000 },
+                wanted: MuteOrBan::Muted { until_ms: 1_760_000_000_000 },
             },
             Pin: Command::Pin { actor: Actor::Admin, conversation: group(), seq: 7, on: true },
             Trim: Command::Trim { user: user("bob"), head: 300 },
@@ -201,7 +203,7 @@ fn commands(vectors: &mut Vectors) {
             Wish: Command::Wish {
                 user: user("bob"),
                 conversation: group(),
-                wanted: Wanting {
+                wanted: PreferencesUpdate {
                     notifications: Some(false),
                     pinned: Some(true),
                     hidden: None,
@@ -282,7 +284,10 @@ fn commands(vectors: &mut Vectors) {
         vectors,
         Condition {
             Settings: Condition::Settings(300),
-            Note: Condition::Note { about: About::Queues, value: Some(Bytes::from_static(b"ho")) },
+            Note: Condition::Note {
+                about: MetadataKey::Queues,
+                value: Some(Bytes::from_static(b"ho"))
+            },
             Webhook: Condition::Webhook { id: webhook(), settings: Some(Box::new(settings())) },
             Feed: Condition::Feed(Some(FeedKept { ms: 60_000, events: 300 })),
             Grounds: records::grounds(),
@@ -301,15 +306,15 @@ fn commands(vectors: &mut Vectors) {
     );
     variants!(
         vectors,
-        Restraint {
-            Muted: Restraint::Muted { until_ms: 300 },
-            Banned: Restraint::Banned { on: true },
+        MuteOrBan {
+            Muted: MuteOrBan::Muted { until_ms: 300 },
+            Banned: MuteOrBan::Banned { on: true },
         }
     );
     variants!(
         vectors,
-        Wanted {
-            Message: Wanted::Message {
+        PostRequest {
+            Message: PostRequest::Message {
                 target: Target::User(user("bob")),
                 body: Bytes::from_static(b"ho"),
                 content_type: None,
@@ -322,22 +327,22 @@ fn commands(vectors: &mut Vectors) {
                     ..Extras::default()
                 },
             },
-            Edit: Wanted::Edit { conversation: group(), seq: 7, body: Bytes::new() },
+            Edit: PostRequest::Edit { conversation: group(), seq: 7, body: Bytes::new() },
         }
     );
     variants!(
         vectors,
-        About {
-            Setting: About::Setting("filter".parse().unwrap()),
-            Device: About::Device(user("bob"), device()),
-            User: About::User(user("bob")),
-            Queues: About::Queues,
-            Queue: About::Queue(user("bob")),
-            Oldest: About::Oldest,
-            Webhook: About::Webhook(webhook()),
-            WebhookDrops: About::WebhookDrops(webhook()),
-            WebhookBacklog: About::WebhookBacklog(webhook()),
-            Badge: About::Badge(user("bob"), device(), webhook()),
+        MetadataKey {
+            Setting: MetadataKey::Setting("filter".parse().unwrap()),
+            Device: MetadataKey::Device(user("bob"), device()),
+            User: MetadataKey::User(user("bob")),
+            Queues: MetadataKey::Queues,
+            Queue: MetadataKey::Queue(user("bob")),
+            Oldest: MetadataKey::Oldest,
+            Webhook: MetadataKey::Webhook(webhook()),
+            WebhookDrops: MetadataKey::WebhookDrops(webhook()),
+            WebhookBacklog: MetadataKey::WebhookBacklog(webhook()),
+            Badge: MetadataKey::Badge(user("bob"), device(), webhook()),
         }
     );
     variants!(

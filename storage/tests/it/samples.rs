@@ -1,11 +1,11 @@
 //! Sample values for the golden vectors.
 
 use bytes::Bytes;
-use roost_storage::command::Target;
-use roost_storage::feed::{Answer, WebhookSettings};
-use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, DeviceId, ShardId, Terms, UserId, WebhookId, Who,
-};
+use roost_storage::bots::Answer;
+use roost_storage::conversations::{ConversationKind, Terms, Who};
+use roost_storage::messages::Target;
+use roost_storage::model::{ClientId, ConversationId, DeviceId, ShardId, UserId, WebhookId};
+use roost_storage::webhooks::WebhookSettings;
 
 pub(crate) fn user(name: &str) -> UserId {
     UserId::new(name).unwrap()

@@ -18,7 +18,9 @@ mod rare;
 mod released;
 
 use roost_generator::{Burst, Kind};
-use roost_storage::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TRIMS, REPORT_KEPT_MS};
+use roost_storage::limits::MAX_TRIMS;
+use roost_storage::members::MAX_MEMBERS_TOLD_OF_CHANGES;
+use roost_storage::reports::REPORT_KEPT_MS;
 
 use self::cases::cases;
 use self::jobs::Job;

@@ -8,16 +8,14 @@
 
 use roost_storage::Fault;
 use roost_storage::command::{Actor, Command};
-use roost_storage::eviction::EvictStep;
-use roost_storage::limits::{
-    GARBAGE_PER_ENTRY, MAX_MEMBERS_TOLD_OF_CHANGES, RELEASE_STEP, TRIM_STEP,
+use roost_storage::files::FileSearch;
+use roost_storage::limits::GARBAGE_PER_ENTRY;
+use roost_storage::members::{MAX_MEMBERS_TOLD_OF_CHANGES, Role};
+use roost_storage::retention::{
+    EvictStep, ExpirySearch, Kept, RELEASE_STEP, ReleaseSearch, Retention, TRIM_STEP, TrimSearch,
 };
-use roost_storage::model::{Retention, Role};
-use roost_storage::note::Kept;
-use roost_storage::store::{
-    ExpirySearch, FileSearch, MetadataKey, NEWEST_VERSION, ReleaseSearch, StreamSearch, TrimSearch,
-    View,
-};
+use roost_storage::store::{MetadataKey, NEWEST_VERSION, View};
+use roost_storage::streams::StreamSearch;
 
 use crate::due::{node_at_version, queue_head};
 use crate::support::*;

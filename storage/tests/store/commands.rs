@@ -1,13 +1,17 @@
 //! Each command's effects and rejections.
 
 use crate::support::*;
-use roost_storage::command::{Actor, Attempt, Command, Effect, Rejection, Reply, Target};
-use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_FAN_OUT, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES,
-    MAX_TTL_MS,
+use roost_storage::command::{Actor, Attempt, Command, Effect, Rejection, Reply};
+use roost_storage::conversations::{ConversationKind, MAX_NAME_BYTES};
+use roost_storage::limits::MAX_FAN_OUT;
+use roost_storage::members::{MAX_MEMBERS_PER_COMMAND, Role};
+use roost_storage::messages::{
+    HistoryRange, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_TTL_MS, Target,
 };
-use roost_storage::model::{ConversationId, ConversationKind, Retention, Role};
-use roost_storage::store::{Counts, HistoryRange, Payload, QueueBounds};
+use roost_storage::model::ConversationId;
+use roost_storage::queues::QueueBounds;
+use roost_storage::retention::Retention;
+use roost_storage::store::{Counts, Payload};
 
 /// A send's conversation, sequence, time, and whether it was a duplicate.
 pub(crate) fn sent(reply: Result<Reply, Rejection>) -> (String, u64, u64, bool) {

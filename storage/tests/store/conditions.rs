@@ -5,10 +5,10 @@
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{Command, Condition, Rejection, Reply};
-use roost_storage::feed::{FeedKept, WebhookSettings};
 use roost_storage::limits::MAX_ENTRY_BYTES;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
+use roost_storage::webhooks::{FeedKept, WebhookSettings};
 
 use crate::support::*;
 

@@ -4,11 +4,13 @@
 //! Terminology: `wanted` is a command's payload.
 
 use roost_storage::Fault;
-use roost_storage::command::{Attempt, Command, Target};
-use roost_storage::limits::{ENDINGS_BLOCK, MAX_BODY_BYTES};
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{ConversationKind, Extras, Tone};
-use roost_storage::store::{Activity, HistoryRange, NEWEST_VERSION, Prefix, Reading, View};
+use roost_storage::command::{Attempt, Command};
+use roost_storage::conversations::{Activity, ConversationKind, Prefix};
+use roost_storage::messages::{
+    ENDINGS_BLOCK, Extras, HistoryRange, MAX_BODY_BYTES, PostRequest, Target, Tone,
+};
+use roost_storage::store::{NEWEST_VERSION, View};
+use roost_storage::users::Reading;
 
 use crate::support::*;
 use crate::threads::post;

@@ -14,7 +14,8 @@ use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::fs::{Disk as _, OpenMode};
 use roost_storage::limits::DEDUP_WINDOW_MS;
-use roost_storage::model::{Item, LogPosition};
+use roost_storage::model::LogPosition;
+use roost_storage::queues::Item;
 use roost_storage::store::{Counts, Digest, Store};
 
 use crate::support::*;

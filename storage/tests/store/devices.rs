@@ -3,8 +3,7 @@
 use crate::commands::refused;
 use crate::support::*;
 use roost_storage::command::{Command, Effect, Rejection, Reply};
-use roost_storage::limits::MAX_DEVICES_PER_USER;
-use roost_storage::model::DeviceKind;
+use roost_storage::devices::{DeviceKind, MAX_DEVICES_PER_USER};
 use roost_storage::version;
 
 #[test]

@@ -3,9 +3,8 @@
 //! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command};
-use roost_storage::conversations::ConversationUpdate;
-use roost_storage::limits::LISTED_PER_PAGE;
-use roost_storage::store::{Listing, MetadataKey, NEWEST_VERSION, Prefix};
+use roost_storage::conversations::{ConversationUpdate, LISTED_PER_PAGE, Listing, Prefix};
+use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 use roost_storage::version;
 
 use crate::due::node_at_version;

@@ -4,14 +4,15 @@
 //! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use roost_storage::command::{Actor, Command, Reply};
-use roost_storage::feed::WebhookSettings;
-use roost_storage::limits::{EXPIRED_KEPT_MS, MAX_TRIMS, TRIM_STEP};
-use roost_storage::model::{DeviceId, Retention, UserId};
-use roost_storage::note::Kept;
-use roost_storage::store::{
-    ExpirySearch, HistoryRange, MetadataKey, NEWEST_VERSION, ReleaseSearch, TrimSearch,
+use roost_storage::limits::MAX_TRIMS;
+use roost_storage::messages::HistoryRange;
+use roost_storage::model::{DeviceId, UserId};
+use roost_storage::retention::{
+    EXPIRED_KEPT_MS, ExpirySearch, Kept, ReleaseSearch, Retention, TRIM_STEP, TrimSearch,
 };
+use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 use roost_storage::version;
+use roost_storage::webhooks::WebhookSettings;
 
 use crate::support::*;
 

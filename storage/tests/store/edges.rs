@@ -5,9 +5,9 @@ use std::sync::Arc;
 use crate::commands::refused;
 use crate::support::*;
 use roost_storage::command::{Command, Rejection, Reply};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::model::ConversationKind;
-use roost_storage::store::HistoryRange;
+use roost_storage::messages::HistoryRange;
 
 /// Checkpoints unrelated messages until earlier data is only on disk.
 fn flush_hot_tier(node: &mut Node) {

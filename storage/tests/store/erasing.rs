@@ -3,10 +3,12 @@
 //! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Rejection, Reply};
-use roost_storage::limits::{ERASE_WORK, ERASED_PER_COMMAND};
+use roost_storage::messages::HistoryRange;
 use roost_storage::model::UserId;
+use roost_storage::queues::QueueBounds;
 use roost_storage::relations::RelationUpdate;
-use roost_storage::store::{HistoryRange, NEWEST_VERSION, QueueBounds, Reading};
+use roost_storage::store::NEWEST_VERSION;
+use roost_storage::users::{ERASE_WORK, ERASED_PER_COMMAND, Reading};
 
 use crate::support::*;
 

@@ -7,12 +7,14 @@ use std::sync::Arc;
 use roost_storage::command::{Actor, Command};
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::engine::fjall::testing::visit_contents;
-use roost_storage::model::Retention;
+use roost_storage::messages::HistoryRange;
 use roost_storage::queues::ItemContent;
 use roost_storage::reactions::UnusedReactionScan;
-use roost_storage::retention::EXPIRED_KEPT_MS;
 use roost_storage::retention::erasure::{Obstacle, Stage};
-use roost_storage::store::{ExpirySearch, HistoryRange, ReleaseSearch, Store, TrimSearch};
+use roost_storage::retention::{
+    EXPIRED_KEPT_MS, ExpirySearch, ReleaseSearch, Retention, TrimSearch,
+};
+use roost_storage::store::Store;
 use roost_storage::version;
 
 use crate::support::*;

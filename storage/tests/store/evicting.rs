@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use roost_storage::command::{Command, Rejection};
 use roost_storage::engine::fjall::FjallEngine;
-use roost_storage::eviction::{EvictStep, Eviction};
-use roost_storage::limits::MAX_TTL_MS;
-use roost_storage::store::{
-    EvictionPlan, EvictionSurvey, NEWEST_VERSION, ReleaseSearch, Store, TrimSearch,
+use roost_storage::messages::MAX_TTL_MS;
+use roost_storage::retention::{
+    EvictStep, Eviction, EvictionPlan, EvictionSurvey, ReleaseSearch, TrimSearch,
 };
+use roost_storage::store::{NEWEST_VERSION, Store};
 use roost_storage::version;
 
 use crate::due::{DAY, node_at_version, propose, queue_head, visible_seqs};

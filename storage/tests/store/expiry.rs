@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::engine::fjall::FjallEngine;
-use roost_storage::limits::{EXPIRED_KEPT_MS, EXPIRY_STEP_SEGMENTS, MAX_EXPIRED_PER_COMMAND};
-use roost_storage::store::{ExpirySearch, HistoryRange};
+use roost_storage::messages::HistoryRange;
+use roost_storage::retention::{
+    EXPIRED_KEPT_MS, EXPIRY_STEP_SEGMENTS, ExpirySearch, MAX_EXPIRED_PER_COMMAND,
+};
 use roost_storage::version;
 
 use crate::support::*;

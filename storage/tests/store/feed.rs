@@ -3,13 +3,16 @@
 //! Terminology: `Command::Life` begins an epoch.
 
 use bytes::Bytes;
-use roost_storage::command::{Command, Outcome, Rejection, Reply, Target};
+use roost_storage::bots::{Answer, MAX_ANSWERS};
+use roost_storage::command::{Command, Outcome, Rejection, Reply};
 use roost_storage::engine::Engine;
-use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
-use roost_storage::limits::{MAX_ANSWERS, TRIM_STEP};
-use roost_storage::model::{ClientId, ItemContent, UserId, WebhookId};
-use roost_storage::store::{NEWEST_VERSION, QueueBounds, StoreOptions};
+use roost_storage::messages::Target;
+use roost_storage::model::{ClientId, UserId, WebhookId};
+use roost_storage::queues::{ItemContent, QueueBounds};
+use roost_storage::retention::TRIM_STEP;
+use roost_storage::store::{NEWEST_VERSION, StoreOptions};
 use roost_storage::version;
+use roost_storage::webhooks::{FeedKept, WebhookSettings};
 use std::sync::Arc;
 
 use crate::support::*;

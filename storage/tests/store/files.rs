@@ -2,11 +2,10 @@
 //!
 //! Terminology: `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Attempt, Command, Rejection, Target};
+use roost_storage::command::{Actor, Attempt, Command, Rejection};
 use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, Stage};
 use roost_storage::files::*;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::Extras;
+use roost_storage::messages::{Extras, PostRequest, Target};
 use roost_storage::version;
 
 use crate::due::node_at_version;

@@ -4,10 +4,10 @@
 
 use bytes::Bytes;
 use roost_storage::command::{Attempt, Command, Effect, Rejection, Reply};
-use roost_storage::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
-use roost_storage::messages::PostRequest;
-use roost_storage::model::Extras;
-use roost_storage::store::{HistoryRange, MetadataKey};
+use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::messages::{Extras, HistoryRange, PostRequest};
+use roost_storage::settings::MAX_SETTINGS;
+use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use crate::support::*;
@@ -140,7 +140,7 @@ fn retry_a_rewritten_send(version: u32) {
     assert_integrity(&node);
 }
 
-fn asked_target(asked: &Command) -> roost_storage::command::Target {
+fn asked_target(asked: &Command) -> roost_storage::messages::Target {
     let Command::Send { target, .. } = asked else { panic!("a send") };
     target.clone()
 }

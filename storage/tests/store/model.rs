@@ -55,14 +55,17 @@ use self::metadata::Metadata;
 pub(crate) use self::rejections::kind;
 use self::rejections::{bad_request, forbidden, no_conversation, too_large, unsupported_version};
 use self::retries::DedupRecord;
-use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision};
-use roost_storage::limits::TRIM_STEP;
-use roost_storage::messages::{PostRequest, StreamingEnd, VersionedEdit};
-use roost_storage::model::{
-    Card, ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Extras, MemberChange,
-    Message, Relation, Retention, Role, Terms, UserId,
+use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply};
+use roost_storage::conversations::{Card, ConversationKind, Terms};
+use roost_storage::devices::DeviceKind;
+use roost_storage::members::{MemberChange, Role};
+use roost_storage::messages::{
+    Extras, Message, PostRequest, Revision, StreamingEnd, VersionedEdit,
 };
+use roost_storage::model::{ClientId, ConversationId, DeviceId, UserId};
 use roost_storage::notifications::Preferences;
+use roost_storage::relations::Relation;
+use roost_storage::retention::{Retention, TRIM_STEP};
 use roost_storage::store::Thresholds;
 use roost_storage::version;
 

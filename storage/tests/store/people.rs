@@ -3,13 +3,13 @@
 //! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
-use roost_storage::conversations::ConversationUpdate;
-use roost_storage::limits::{MAX_BANNED, MAX_MEMBERS_PER_COMMAND, MAX_PINNED};
-use roost_storage::members::MuteOrBan;
-use roost_storage::model::{Contact, ConversationId, ItemContent, Role, Terms, UserId, Who};
+use roost_storage::conversations::{ConversationUpdate, MAX_PINNED, Terms, Who};
+use roost_storage::members::{MAX_BANNED, MAX_MEMBERS_PER_COMMAND, MuteOrBan, Role};
+use roost_storage::messages::HistoryRange;
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::notifications::PreferencesUpdate;
-use roost_storage::relations::RelationUpdate;
-use roost_storage::store::HistoryRange;
+use roost_storage::queues::ItemContent;
+use roost_storage::relations::{Contact, RelationUpdate};
 use roost_storage::version;
 
 use crate::support::*;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use roost_storage::command::{Actor, Batch};
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, STREAM_MEMBERS};
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::store::{Payload, Upcoming};
+use roost_storage::streams::STREAM_MEMBERS;
 use roost_storage::{codec, version};
 
 use crate::support::*;

@@ -6,9 +6,11 @@ use std::thread;
 
 use roost_generator::{Rng, seed_from_env};
 use roost_storage::command::{Actor, Command};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, MAX_PAGE};
-use roost_storage::model::{ConversationKind, UserId};
+use roost_storage::limits::MAX_PAGE;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::model::UserId;
 use roost_storage::store::{NEWEST_VERSION, ReadersPage, ReadersQuery, Store, StoreOptions};
 
 use crate::pausing::PausingEngine;

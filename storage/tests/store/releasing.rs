@@ -5,9 +5,10 @@ use std::sync::Arc;
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::engine::Engine;
 use roost_storage::engine::fjall::FjallEngine;
-use roost_storage::limits::{EXPIRED_KEPT_MS, RELEASED_PER_COMMAND};
-use roost_storage::model::{ItemContent, Retention};
-use roost_storage::store::{HistoryRange, NEWEST_VERSION, ReleaseSearch, StoreOptions};
+use roost_storage::messages::HistoryRange;
+use roost_storage::queues::ItemContent;
+use roost_storage::retention::{EXPIRED_KEPT_MS, RELEASED_PER_COMMAND, ReleaseSearch, Retention};
+use roost_storage::store::{NEWEST_VERSION, StoreOptions};
 use roost_storage::version;
 
 use crate::due::propose;

@@ -4,13 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use roost_storage::command::{Attempt, Command, Outcome, Rejection, Reply, Target};
-use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_DATA_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORT_KEPT_MS,
-    REPORTS_PER_STEP,
+use roost_storage::command::{Attempt, Command, Outcome, Rejection, Reply};
+use roost_storage::messages::{Extras, MAX_BODY_BYTES, MAX_DATA_BYTES, PostRequest, Target};
+use roost_storage::reports::{
+    MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORT_KEPT_MS, REPORTS_PER_STEP, Reported,
 };
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{Extras, Reported};
 use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 
 use crate::due::node_at_version;

@@ -1,8 +1,9 @@
 //! The initial state after a restore.
 
 use roost_storage::command::Command;
-use roost_storage::eviction::EvictStep;
-use roost_storage::store::{NEWEST_VERSION, Reading};
+use roost_storage::retention::EvictStep;
+use roost_storage::store::NEWEST_VERSION;
+use roost_storage::users::Reading;
 use roost_storage::version;
 
 use crate::due::{node_at_version, visible_seqs};

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use crate::commands::{direct, refused, sent};
 use crate::support::*;
-use roost_storage::command::{Rejection, Target};
+use roost_storage::command::Rejection;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::limits::DEDUP_WINDOW_MS;
+use roost_storage::messages::Target;
 
 #[test]
 fn the_same_client_id_gives_the_same_reply() {

@@ -3,12 +3,13 @@
 //! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Rejection, Reply};
-use roost_storage::feed::WebhookSettings;
+use roost_storage::conversations::ConversationKind;
+use roost_storage::legacy::TraceSearch;
 use roost_storage::members::MuteOrBan;
-use roost_storage::model::{ConversationKind, Relation};
-use roost_storage::relations::RelationUpdate;
-use roost_storage::store::{NEWEST_VERSION, TraceSearch};
+use roost_storage::relations::{Relation, RelationUpdate};
+use roost_storage::store::NEWEST_VERSION;
 use roost_storage::version;
+use roost_storage::webhooks::WebhookSettings;
 
 use crate::commands::sent;
 use crate::erasing::{delete_user, exported_count, finish_deletions, new_node, visible_messages};
@@ -112,7 +113,7 @@ fn the_partner_keeps_a_conversation_with_each_owner_of_a_name() {
 fn the_same_request_of_a_new_owner_is_no_duplicate() {
     let mut node = new_node();
     let hello = |attempt| {
-        send_as("ann", roost_storage::command::Target::User(user("bob")), "1", attempt, "hi")
+        send_as("ann", roost_storage::messages::Target::User(user("bob")), "1", attempt, "hi")
     };
     let first = sent(node.run(hello(1)));
     delete_and_free_name(&mut node, "ann");

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use crate::commands::refused;
 use crate::support::*;
-use roost_storage::command::{Attempt, Command, Rejection, Reply, Target};
+use roost_storage::command::{Attempt, Command, Rejection, Reply};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::limits::{MAX_BODY_BYTES, MAX_MEMBERS_TOLD_OF_READS};
-use roost_storage::model::ConversationKind;
-use roost_storage::store::HistoryRange;
+use roost_storage::messages::{HistoryRange, MAX_BODY_BYTES, Target};
+use roost_storage::receipts::MAX_MEMBERS_TOLD_OF_READS;
 
 /// A group of alice and bob, in which alice said "hi".
 fn group_with_message() -> (Node, String) {

@@ -2,15 +2,14 @@
 //!
 //! Terminology: `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Rejection, Target};
-use roost_storage::conversations::ConversationUpdate;
-use roost_storage::limits::MAX_REACTIONS_INTRODUCED;
-use roost_storage::members::MuteOrBan;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{Extras, ItemContent, Role, Terms};
+use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Rejection};
+use roost_storage::conversations::{ConversationUpdate, Terms};
+use roost_storage::members::{MuteOrBan, Role};
+use roost_storage::messages::{Extras, HistoryRange, PostRequest, Target};
 use roost_storage::notifications::PreferencesUpdate;
+use roost_storage::queues::ItemContent;
+use roost_storage::reactions::MAX_REACTIONS_INTRODUCED;
 use roost_storage::relations::RelationUpdate;
-use roost_storage::store::HistoryRange;
 use roost_storage::version;
 
 use crate::support::*;
@@ -149,7 +148,7 @@ fn a_command_is_applied_only_while_its_preconditions_hold() {
         ] {
             let condition = Condition::Grounds { user: user("bob"), grounds: vec![ground] };
             let guarded = register("bob", "phone").only_if(condition);
-            assert_eq!(guarded.rules(), version::PERMISSIONS);
+            assert_eq!(guarded.required_version(), version::PERMISSIONS);
             assert_eq!(node.run(guarded.clone()).is_ok(), is_v7);
             node.run(invalidation).unwrap();
             let refusal =
@@ -169,7 +168,7 @@ fn the_rejection_tells_which_of_two_conditions_failed() {
     let (needed, contact) = (version::SECOND_CONDITIONS, || vec![Ground::Contact(user("carol"))]);
     node.run(activate_version(needed - 1)).unwrap();
     let current = node.store.settings_version().unwrap();
-    assert_eq!(both(current, Vec::new()).rules(), needed);
+    assert_eq!(both(current, Vec::new()).required_version(), needed);
     assert_eq!(node.run(both(current, Vec::new())), Err(Rejection::NotYet(needed)));
     node.run(activate_version(needed)).unwrap();
     assert_eq!(node.run(both(current + 1, contact())), Err(Rejection::Changed));

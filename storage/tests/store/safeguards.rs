@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use roost_storage::command::{Actor, Amendment, Attempt, Command, Outcome, Rejection, Target};
+use roost_storage::command::{Actor, Attempt, Command, Outcome, Rejection};
 use roost_storage::files::{FILES_PER_STEP, FileCommand, FileRef, Files, Holder};
 use roost_storage::governance::{Allowed, Governance, Permission};
-use roost_storage::messages::{PostRequest, StreamingEnd, VersionedEdit};
-use roost_storage::model::{ConversationId, Extras, Message, Progress, Retention};
+use roost_storage::messages::{
+    Amendment, Extras, HistoryRange, Message, PostRequest, Progress, StreamingEnd, Target,
+    VersionedEdit,
+};
+use roost_storage::model::ConversationId;
 use roost_storage::notifications::PreferencesUpdate;
-use roost_storage::store::HistoryRange;
+use roost_storage::retention::Retention;
 use roost_storage::version;
 
 use crate::due::node_at_version;

@@ -2,8 +2,9 @@
 
 use crate::support::*;
 use roost_storage::command::{Actor, Attempt, Command, Rejection, Reply};
-use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
-use roost_storage::model::{ConversationKind, Retention};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::retention::Retention;
 use roost_storage::version;
 
 /// A node at the first version that indexes expired and recalled messages.

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use roost_storage::access::Access;
-use roost_storage::command::{Command, Rejection, Reply, Target};
+use roost_storage::bots::{Answer, MAX_ANSWERED_RANGES};
+use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::feed::{Answer, WebhookSettings};
-use roost_storage::limits::MAX_ANSWERED_RANGES;
+use roost_storage::messages::Target;
 use roost_storage::model::WebhookId;
-use roost_storage::users::AccessChange;
+use roost_storage::users::{Access, AccessChange};
 use roost_storage::version;
+use roost_storage::webhooks::WebhookSettings;
 
 use crate::support::*;
 

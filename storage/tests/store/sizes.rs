@@ -7,17 +7,18 @@ use std::sync::Arc;
 
 use compact_str::{CompactString, format_compact};
 use roost_storage::codec;
-use roost_storage::command::{Attempt, Command, Target};
+use roost_storage::command::{Attempt, Command};
 use roost_storage::engine::Engine;
-use roost_storage::feed::WebhookSettings;
-use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_ID_BYTES, MAX_MENTIONS,
-    MAX_REACTION_BYTES, MAX_REACTIONS, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
-    MAX_WEBHOOKS, MESSAGE_SEGMENT_MESSAGES,
+use roost_storage::limits::{MAX_ID_BYTES, MESSAGE_SEGMENT_MESSAGES};
+use roost_storage::messages::{
+    Extras, HistoryRange, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS,
+    Message, PostRequest, Target,
 };
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{Extras, Message};
-use roost_storage::store::{HistoryRange, NEWEST_VERSION};
+use roost_storage::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS};
+use roost_storage::store::NEWEST_VERSION;
+use roost_storage::webhooks::{
+    MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS, WebhookSettings,
+};
 
 use crate::support::*;
 

@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::limits::{MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MEMBERS_PER_STEP};
-use roost_storage::model::{Item, Role};
-use roost_storage::store::{NEWEST_VERSION, StreamSearch};
+use roost_storage::limits::MAX_FAN_OUT;
+use roost_storage::members::{MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, Role};
+use roost_storage::queues::Item;
+use roost_storage::store::NEWEST_VERSION;
+use roost_storage::streams::{MEMBERS_PER_STEP, StreamSearch};
 use roost_storage::version;
 
 use crate::support::*;

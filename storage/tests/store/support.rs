@@ -4,17 +4,20 @@ use std::path::Path;
 use std::sync::Arc;
 
 use roost_storage::codec;
-use roost_storage::command::{Actor, Attempt, Batch, Command, Outcome, Reply, Revision, Target};
+use roost_storage::command::{Actor, Attempt, Batch, Command, Outcome, Reply};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::devices::DeviceKind;
 use roost_storage::engine::Engine;
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::engine::sled::SledEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk as _, OpenMode};
-use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Item, ItemContent,
-    LogPosition, MemberChange, Message, Retention, UserId,
-};
+use roost_storage::members::MemberChange;
+use roost_storage::messages::{Message, Revision, Target};
+use roost_storage::model::{ClientId, ConversationId, DeviceId, LogPosition, UserId};
+use roost_storage::queues::{Item, ItemContent};
+use roost_storage::retention::Retention;
 use roost_storage::store::{Applied, Payload, Store, StoreOptions, Thresholds};
 
 pub(crate) const DIR: &str = "store";

@@ -2,12 +2,14 @@
 //!
 //! Terminology: `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Amendment, Attempt, Command, Outcome, Target};
-use roost_storage::limits::EXPIRED_KEPT_MS;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{Extras, Progress, Replies, Retention, UserId};
+use roost_storage::command::{Actor, Attempt, Command, Outcome};
+use roost_storage::messages::{
+    Amendment, Extras, HistoryRange, PostRequest, Progress, Replies, Target,
+};
+use roost_storage::model::UserId;
 use roost_storage::reports::MessageReport;
-use roost_storage::store::{HistoryRange, NEWEST_VERSION};
+use roost_storage::retention::{EXPIRED_KEPT_MS, Retention};
+use roost_storage::store::NEWEST_VERSION;
 
 use crate::due::{DAY, node_at_version};
 use crate::support::*;

@@ -11,8 +11,10 @@ use roost_storage::command::{Batch, Command};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::engine::{Change, Engine};
 use roost_storage::limits::{MAX_PAGE, QUEUE_SEGMENT_SPANS};
-use roost_storage::model::{ItemContent, LogPosition};
-use roost_storage::store::{HistoryRange, Store, StoreOptions};
+use roost_storage::messages::HistoryRange;
+use roost_storage::model::LogPosition;
+use roost_storage::queues::ItemContent;
+use roost_storage::store::{Store, StoreOptions};
 
 use crate::pausing::{Pause, PausingEngine};
 use crate::support::*;

@@ -6,11 +6,10 @@ use std::sync::Arc;
 
 use roost_storage::command::{Command, Rejection};
 use roost_storage::engine::Engine;
-use roost_storage::limits::TRIM_STEP;
-use roost_storage::note::Kept;
-use roost_storage::store::{
-    HistoryRange, MetadataKey, NEWEST_VERSION, QueueBounds, StoreOptions, TrimSearch,
-};
+use roost_storage::messages::HistoryRange;
+use roost_storage::queues::QueueBounds;
+use roost_storage::retention::{Kept, TRIM_STEP, TrimSearch};
+use roost_storage::store::{MetadataKey, NEWEST_VERSION, StoreOptions};
 use roost_storage::version;
 
 use crate::due::propose;

@@ -8,13 +8,13 @@ use std::time::Duration;
 use roost_storage::codec;
 use roost_storage::command::{Batch, Command};
 use roost_storage::engine::fjall::FjallEngine;
-use roost_storage::eviction::EvictStep;
 use roost_storage::fs::real::RealDisk;
-use roost_storage::model::{ItemContent, LogPosition};
-use roost_storage::note::Oldest;
+use roost_storage::messages::HistoryRange;
+use roost_storage::model::LogPosition;
+use roost_storage::queues::ItemContent;
+use roost_storage::retention::{EvictStep, Oldest, TrimSearch};
 use roost_storage::store::{
-    Chore, HistoryRange, LogTail, NEWEST_VERSION, Payload, Schedule, Store, StoreOptions,
-    TrimSearch,
+    Chore, LogTail, NEWEST_VERSION, Payload, Schedule, Store, StoreOptions,
 };
 
 use crate::ageing::DiskWatch;

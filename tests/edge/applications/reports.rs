@@ -1,6 +1,7 @@
 //! Users report messages and users; moderators are notified, and close the reports.
 
-use roost_storage::limits::{MAX_BODY_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES};
+use roost_storage::messages::MAX_BODY_BYTES;
+use roost_storage::reports::{MAX_OPEN_REPORTS, MAX_REASON_BYTES};
 use serde_json::{Value, json};
 
 use super::streaming::{append_fields, start_stream};

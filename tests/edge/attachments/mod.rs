@@ -12,7 +12,7 @@ use crate::bots::{ask, wait_for_newest_version};
 use crate::openapi_check;
 use crate::support::{DEADLINE, TestNode, eventually};
 
-const PART_BYTES: usize = roost_storage::limits::MAX_PART_BYTES as usize;
+const PART_BYTES: usize = roost_storage::files::MAX_PART_BYTES as usize;
 
 async fn start() -> TestNode {
     let node = TestNode::start().await;

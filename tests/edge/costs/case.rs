@@ -1,6 +1,6 @@
 //! A cost test case: a request, and the data dimensions with which its record reads may grow.
 
-use roost_protocol::current::RequestKind;
+use roost_protocol::RequestKind;
 use roost_storage::command::Command;
 use serde_json::{Value, json};
 

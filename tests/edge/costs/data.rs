@@ -5,14 +5,16 @@
 //! more members or contacts do not also mean more users.
 
 use futures_util::future::try_join_all;
-use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target};
-use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, STREAM_MEMBERS};
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceKind, Extras, Retention, UserId,
-};
+use roost_storage::command::{Actor, Attempt, Command, Reply};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::devices::DeviceKind;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::messages::{Extras, PostRequest, Revision, Target};
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::relations::RelationUpdate;
+use roost_storage::retention::Retention;
 use roost_storage::store::MetadataKey;
+use roost_storage::streams::STREAM_MEMBERS;
 use tokio::time::Instant;
 
 use super::case::{Dimension, PAGE};

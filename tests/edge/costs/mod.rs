@@ -18,7 +18,7 @@ mod routes;
 mod world;
 
 use futures_util::future::join_all;
-use roost_protocol::current::RequestKind;
+use roost_protocol::RequestKind;
 use serde_json::json;
 
 use self::case::{Case, Dimension, Request};

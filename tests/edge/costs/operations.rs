@@ -2,7 +2,7 @@
 //!
 //! An operation that notifies all members declares `Members`.
 
-use roost_protocol::current::RequestKind as Kind;
+use roost_protocol::RequestKind as Kind;
 use serde_json::json;
 
 use super::case::Dimension::{Contacts, Conversations, Members};

@@ -1,8 +1,8 @@
 //! The permitted cost growth of each HTTP route, or why it is not measured.
 
-use roost_protocol::current::RequestKind as Kind;
+use roost_protocol::RequestKind as Kind;
 use roost_storage::command::Command;
-use roost_storage::limits::ERASE_WORK;
+use roost_storage::users::ERASE_WORK;
 use serde_json::json;
 
 use super::case::Dimension::{Contacts, Conversations, Ended, Members, Messages, Users};
@@ -140,7 +140,7 @@ fn users() -> Vec<Case> {
     let register = |_: &str| Command::RegisterDevice {
         user: user("bea"),
         device: "tablet".parse().unwrap(),
-        kind: roost_storage::model::DeviceKind::App,
+        kind: roost_storage::devices::DeviceKind::App,
     };
     let limits = || json!({ "items": 1_000_000 });
     let mut cases = vec![

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use roost_protocol::current::RequestKind as Kind;
-use roost_storage::command::{Command, Revision, Target};
+use roost_protocol::RequestKind as Kind;
+use roost_storage::command::Command;
+use roost_storage::messages::{Revision, Target};
 use roost_storage::model::UserId;
 use roost_storage::relations::RelationUpdate;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ mod index;
 mod limits;
 mod visibility;
 
-use roost::edge::EdgeOptions;
+use roost_edge::EdgeOptions;
 use serde_json::{Value, json};
 
 use crate::applications::{cluster, group, history, merge, message, pluck, send_message};

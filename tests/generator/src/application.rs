@@ -6,14 +6,16 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use roost_storage::command::{Actor, Amendment, Command, Creation, Details, Target};
-use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_NOTE_BYTES, MAX_PICTURE_BYTES,
-    MAX_REASON_BYTES,
+use roost_storage::command::{Actor, Command};
+use roost_storage::conversations::{
+    Creation, Details, MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, Terms, Who,
 };
-use roost_storage::messages::StreamingEnd;
-use roost_storage::model::{ConversationId, Progress, Replies, Reported, Terms, Tone, UserId, Who};
-use roost_storage::reports::MessageReport;
+use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::messages::{
+    Amendment, MAX_BODY_BYTES, Progress, Replies, StreamingEnd, Target, Tone,
+};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::reports::{MAX_REASON_BYTES, MessageReport, Reported};
 
 use crate::Generator;
 use crate::known::KnownConversation;

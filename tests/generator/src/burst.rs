@@ -3,21 +3,23 @@
 //! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use bytes::Bytes;
-use roost_storage::command::{Actor, Attempt, Command, Target};
-use roost_storage::feed::WebhookSettings;
-use roost_storage::limits::{
-    MAX_BANNED, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_DEVICES_PER_USER,
-    MAX_MEMBERS_PER_COMMAND, MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_OPEN_REPORTS, MAX_PAGE,
-    MAX_PINNED, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_SETTINGS, MAX_TRIMS, MAX_TTL_MS,
-    MAX_WEBHOOKS, RELEASE_STEP, SEGMENT_CACHE_BYTES, TRIM_STEP, TRIM_STEP_USERS,
+use roost_storage::command::{Actor, Attempt, Command};
+use roost_storage::conversations::{ConversationKind, MAX_PINNED};
+use roost_storage::devices::{DeviceKind, MAX_DEVICES_PER_USER};
+use roost_storage::limits::{MAX_PAGE, MAX_TRIMS, SEGMENT_CACHE_BYTES};
+use roost_storage::members::{MAX_BANNED, MAX_MEMBERS_PER_COMMAND, MuteOrBan};
+use roost_storage::messages::{
+    Extras, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS,
+    MAX_MENTIONS_KEPT, MAX_TTL_MS, PostRequest, Progress, Target,
 };
-use roost_storage::members::MuteOrBan;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceKind, Extras, Progress, Reported, Retention, UserId,
-};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS};
 use roost_storage::relations::RelationUpdate;
+use roost_storage::reports::{MAX_OPEN_REPORTS, Reported};
+use roost_storage::retention::{RELEASE_STEP, Retention, TRIM_STEP, TRIM_STEP_USERS};
+use roost_storage::settings::MAX_SETTINGS;
 use roost_storage::store::MetadataKey;
+use roost_storage::webhooks::{MAX_WEBHOOKS, WebhookSettings};
 
 use crate::{Generator, Kind};
 

@@ -3,20 +3,25 @@
 //! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `Command::Note`
 //! sets a metadata record; `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Command, Condition, Ground, Revision};
-use roost_storage::conversations::ConversationUpdate;
-use roost_storage::eviction::EvictStep;
-use roost_storage::feed::{FeedKept, PAUSED_BY_RESTORE, WebhookSettings};
-use roost_storage::limits::{
-    DEDUP_WINDOW_MS, ERASE_WORK, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES, MAX_NAME_BYTES,
-    MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES, MAX_URL_BYTES,
-    MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
+use roost_storage::command::{Actor, Command, Condition, Ground};
+use roost_storage::conversations::{
+    ConversationKind, ConversationUpdate, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
 };
-use roost_storage::members::MuteOrBan;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{ConversationKind, DeviceKind, Role, Trace, UserId};
+use roost_storage::devices::DeviceKind;
+use roost_storage::legacy::MAX_TRACES;
+use roost_storage::limits::{DEDUP_WINDOW_MS, MAX_NOTE_BYTES};
+use roost_storage::members::{MuteOrBan, Role};
+use roost_storage::messages::{PostRequest, Revision};
+use roost_storage::model::UserId;
 use roost_storage::notifications::PreferencesUpdate;
-use roost_storage::relations::RelationUpdate;
+use roost_storage::reactions::MAX_REACTION_BYTES;
+use roost_storage::relations::{MAX_GREETING_BYTES, RelationUpdate};
+use roost_storage::retention::{EvictStep, MAX_EXPIRED_PER_COMMAND};
+use roost_storage::users::{ERASE_WORK, Trace};
+use roost_storage::webhooks::{
+    FeedKept, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, PAUSED_BY_RESTORE,
+    WebhookSettings,
+};
 
 use crate::values::{Size, padded};
 use crate::{Generator, Kind};

@@ -1,8 +1,8 @@
 //! Generates webhook deliveries and sign-outs.
 
-use roost_storage::command::{Command, Target};
-use roost_storage::feed::{Answer, FullAnswer};
-use roost_storage::limits::MAX_ANSWERS;
+use roost_storage::bots::{Answer, FullAnswer, MAX_ANSWERS};
+use roost_storage::command::Command;
+use roost_storage::messages::Target;
 use roost_storage::model::{UserId, WebhookId};
 use roost_storage::users::AccessChange;
 

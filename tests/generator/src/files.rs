@@ -5,16 +5,13 @@
 use std::collections::BTreeMap;
 
 use roost_storage::command::{Actor, Command, Reply};
-use roost_storage::files::{FileCommand, LOG_HOLD, MAX_BACKUP_HOLDS, MAX_UPLOAD_METADATA_BYTES};
-use roost_storage::limits::{
-    FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES,
-    MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND,
+use roost_storage::files::{
+    Attachment, FILE_OVERHEAD_BYTES, FILES_PER_STEP, FileCommand, FileId, FileRef, Files, Holder,
+    LOG_HOLD, MAX_BACKUP_HOLDS, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES,
+    MAX_PARTS, MAX_PARTS_PER_COMMAND, MAX_UPLOAD_METADATA_BYTES, PICTURE_PREFIX, Part, Upload,
 };
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{
-    Attachment, ConversationId, FileId, FileRef, Files, Holder, PICTURE_PREFIX, Part, Upload,
-    UserId,
-};
+use roost_storage::messages::{MAX_CONTENT_TYPE_BYTES, PostRequest};
+use roost_storage::model::{ConversationId, UserId};
 
 use crate::values::Size;
 use crate::{Generator, Kind};

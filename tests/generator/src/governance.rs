@@ -2,9 +2,10 @@
 
 use compact_str::CompactString;
 use roost_storage::command::{Actor, Command};
+use roost_storage::conversations::{ConversationKind, Terms};
 use roost_storage::governance::{Allowed, Governance, MAX_LABEL_BYTES, MAX_SLOW_MS, Permission};
 use roost_storage::messages::{MAX_SOURCES_BYTES, SOURCES_KEY, VersionedEdit};
-use roost_storage::model::{ConversationKind, Terms, UserId};
+use roost_storage::model::UserId;
 
 use crate::{Generator, Kind};
 

@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use compact_str::CompactString;
-use roost_storage::command::{Command, Reply, Target};
+use roost_storage::command::{Command, Reply};
+use roost_storage::conversations::{MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PINNED};
+use roost_storage::files::Files;
 use roost_storage::imports::{
     Description, Details, FormerMember, Import, ImportRecord, ImportedMember, ImportedMessage,
     ImportedRelation, MAX_STEP_MEMBERS, MAX_STEP_MESSAGES, MAX_STEP_REACTIONS, Position,
     Restriction, Source, Stage, Step,
 };
-use roost_storage::limits::{
-    MAX_BANNED, MAX_GREETING_BYTES, MAX_MENTIONS_KEPT, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
-    MAX_PINNED, MAX_REACTION_BYTES, MAX_REACTIONS,
-};
-use roost_storage::messages::MAX_OWN_UNREAD;
-use roost_storage::model::{ConversationId, Files, Progress, Retention, Role, UserId};
+use roost_storage::members::{MAX_BANNED, Role};
+use roost_storage::messages::{MAX_MENTIONS_KEPT, MAX_OWN_UNREAD, Progress, Target};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS};
+use roost_storage::relations::MAX_GREETING_BYTES;
+use roost_storage::retention::Retention;
 use roost_storage::store::Store;
 use roost_storage::{Fault, version};
 

@@ -7,15 +7,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use roost_storage::Fault;
-use roost_storage::command::{Command, Link, Outcome, Rejection, Reply, Target};
-use roost_storage::feed::{FeedKept, WebhookSettings};
+use roost_storage::command::{Command, Outcome, Rejection, Reply};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::limits::MAX_SKIPPED_IDS;
-use roost_storage::members::MuteOrBan;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, DeviceId, Progress, Role, UserId, WebhookId,
-};
+use roost_storage::members::{MuteOrBan, Role};
+use roost_storage::messages::{PostRequest, Progress, Target};
+use roost_storage::model::{ClientId, ConversationId, DeviceId, UserId, WebhookId};
 use roost_storage::store::{MetadataKey, Store};
+use roost_storage::webhooks::{FeedKept, WebhookSettings};
+use roost_storage::wechat::Link;
 
 use crate::bucket::KnownBucket;
 use crate::files::KnownFiles;

@@ -1,8 +1,9 @@
 //! Generates the commands that WeChat bridges and push notification senders issue.
 
-use roost_storage::command::{Command, Link, Linking, Relayed, Target};
-use roost_storage::limits::MAX_LINK_BYTES;
-use roost_storage::model::{ClientId, Extras};
+use roost_storage::command::Command;
+use roost_storage::messages::{Extras, Target};
+use roost_storage::model::ClientId;
+use roost_storage::wechat::{Link, Linking, MAX_LINK_BYTES, Relayed};
 
 use crate::Generator;
 

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use roost_storage::limits::MAX_NOTE_BYTES;
-use roost_storage::note::{Kept, Oldest};
+use roost_storage::retention::{Kept, Oldest};
 use roost_storage::store::MetadataKey;
 
 use crate::Generator;

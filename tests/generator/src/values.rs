@@ -6,14 +6,16 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 use compact_str::CompactString;
-use roost_storage::command::{Actor, Attempt, Target};
-use roost_storage::limits::{
-    DEDUP_WINDOW_MS, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_ID_BYTES,
-    MAX_MEMBERS_PER_COMMAND, MAX_MENTIONS, MAX_TTL_MS, MEMBERS_PER_STEP,
+use roost_storage::command::{Actor, Attempt};
+use roost_storage::limits::{DEDUP_WINDOW_MS, MAX_ID_BYTES};
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::messages::{
+    Extras, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS, MAX_TTL_MS,
+    Target,
 };
-use roost_storage::model::{
-    ClientId, ConversationId, DeviceId, Extras, Retention, UserId, WebhookId,
-};
+use roost_storage::model::{ClientId, ConversationId, DeviceId, UserId, WebhookId};
+use roost_storage::retention::Retention;
+use roost_storage::streams::MEMBERS_PER_STEP;
 
 use crate::{Generator, Options};
 

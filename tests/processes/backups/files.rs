@@ -273,9 +273,9 @@ fn backups_and_restores_move_several_parts_at_once() {
     assert!(cluster.run(within_deadline("three parts at once", save)).unwrap().is_empty());
 
     let config =
-        roost::config::Settings { data: Some(data), ..Default::default() }.resolve().unwrap();
-    let saved = roost::node::Saved { file, log: Vec::new(), until_ms: u64::MAX };
-    let restored = roost::node::restore_in_batches(&config, &saved, &|parts| {
+        roost_config::Settings { data: Some(data), ..Default::default() }.resolve().unwrap();
+    let saved = roost_node::Saved { file, log: Vec::new(), until_ms: u64::MAX };
+    let restored = roost_node::restore_for_check(&config, (&saved, None), &|parts| {
         assert_eq!(parts.len(), 3);
         Ok(vec![Some(b"same".to_vec()); 3])
     });

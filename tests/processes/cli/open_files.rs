@@ -5,9 +5,8 @@ use std::net::SocketAddr;
 use futures_util::future::try_join_all;
 use roost_client::{Calls as _, ConnectOptions, Connection, Endpoint, Trust};
 use roost_launcher::DEADLINE;
-use roost_protocol::Target;
 use roost_protocol::limits::MAX_BODY_BYTES;
-use roost_protocol::request::SendMessage;
+use roost_protocol::{SendMessage, Target, build};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -21,7 +20,7 @@ const MESSAGES: usize = 300;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_cannot_exhaust_the_file_descriptors_that_the_log_needs() {
-    roost::open_files::raise_limit();
+    roost_config::open_files::raise_limit();
     let mut shell = roost_launcher::command("sh");
     let (folder, script) =
         (tempfile::tempdir().unwrap(), format!("ulimit -n {FILES}; exec \"$0\" \"$@\""));
@@ -42,13 +41,11 @@ async fn clients_cannot_exhaust_the_file_descriptors_that_the_log_needs() {
     options.window = Some(0);
     let (alice, _pushes) = Connection::open(&options).await.unwrap();
     let sends = (0..MESSAGES).map(|n| {
-        alice.send(SendMessage {
+        alice.send(build!(SendMessage {
             target: Target::User("bob".into()),
             client_id: format!("m{n}").into(),
-            body: vec![0xff; MAX_BODY_BYTES].into(),
-            content_type: None,
-            ttl_ms: None,
-        })
+            body: vec![0xff; MAX_BODY_BYTES].into()
+        }))
     });
     try_join_all(sends).await.unwrap();
     drop(clients);

@@ -4,8 +4,8 @@
 
 use roost_checker::history::Op;
 use roost_storage::command::Command;
-use roost_storage::note::Kept;
-use roost_storage::store::{MetadataKey, Store, TrimSearch};
+use roost_storage::retention::{Kept, TrimSearch};
+use roost_storage::store::{MetadataKey, Store};
 
 use crate::backend::Backend;
 

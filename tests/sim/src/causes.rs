@@ -11,10 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::Fault;
 use roost_storage::command::{Batch, Command};
-use roost_storage::feed::PAUSED_BY_RESTORE;
+use roost_storage::conversations::ConversationRecord;
 use roost_storage::limits::MAX_PAGE;
-use roost_storage::model::{ConversationId, ConversationRecord, ItemContent, Retention, UserId};
-use roost_storage::store::{HistoryRange, View};
+use roost_storage::messages::HistoryRange;
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::queues::ItemContent;
+use roost_storage::retention::Retention;
+use roost_storage::store::View;
+use roost_storage::webhooks::PAUSED_BY_RESTORE;
 
 use crate::space::Disks;
 

@@ -23,9 +23,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
-use roost_protocol::request::{Ack, Connect, CreateConversation, History, Pull};
 use roost_protocol::{
-    CompactString, ConversationKind, Device, DeviceKind, Encoding, OkBody, Operation, Retention,
+    Ack, CompactString, Connect, ConversationKind, CreateConversation, Device, DeviceKind,
+    Encoding, History, Pull, Request, Response, Retention, build,
 };
 use tokio::time::{Instant, sleep};
 
@@ -199,16 +199,15 @@ impl Client {
         connection.call = call;
         connection.timeout = self.timeout;
         let kind = DeviceKind::App;
-        let request = Connect {
+        let request = build!(Connect {
             token: self.token.clone().into(),
-            device: Device { id: CompactString::new(&self.device), kind },
+            device: build!(Device { id: CompactString::new(&self.device), kind }),
             after,
             window,
-            applied: self.random.percent(80).then_some(self.applied),
-            mark: None,
-        };
-        match connection.call(Operation::Connect(request)).await {
-            Ok(OkBody::Connected(connected)) => {
+            applied: self.random.percent(80).then_some(self.applied)
+        });
+        match connection.call(Request::Connect(request)).await {
+            Ok(Response::Connected(connected)) => {
                 let start = match connected.resumed {
                     true => after.unwrap_or(connected.cursor),
                     false => connected.head - 1,
@@ -238,7 +237,12 @@ impl Client {
     }
 
     /// Records a failed call. Returns whether the connection is still usable.
-    fn record_failure(&self, caller: Caller, call: u64, result: Result<OkBody, CallError>) -> bool {
+    fn record_failure(
+        &self,
+        caller: Caller,
+        call: u64,
+        result: Result<Response, CallError>,
+    ) -> bool {
         match result {
             Ok(_) => {
                 self.shared.record.unknown(caller, call, "an answer to something else");
@@ -280,8 +284,11 @@ impl Client {
         let applied = Some(self.applied);
         let op = Op::Pull { user: self.user.clone(), after, linearizable, applied, last };
         let call = self.shared.record.begin(caller, op);
-        match connection.call(Operation::Pull(Pull { after, limit, linearizable, applied })).await {
-            Ok(OkBody::Page(page)) => {
+        match connection
+            .call(Request::Pull(build!(Pull { after, limit, linearizable, applied })))
+            .await
+        {
+            Ok(Response::QueuePage(page)) => {
                 self.applied = self.applied.max(page.applied);
                 let newest = page.items.last().map_or(after, |item| item.seq);
                 let (items, head, tail) = (page.items, page.head, page.tail);
@@ -306,8 +313,8 @@ impl Client {
         let seq = self.random.within(low, connection.seen);
         let op = Op::Ack { user: self.user.clone(), device: self.device.clone(), seq };
         let call = self.shared.record.begin(caller, op);
-        match connection.call(Operation::Ack(Ack { seq })).await {
-            Ok(OkBody::Acked(acked)) => {
+        match connection.call(Request::Ack(build!(Ack { seq }))).await {
+            Ok(Response::Acked(acked)) => {
                 self.applied = self.applied.max(acked.applied);
                 self.shared.record.ok(caller, call, Answer::Acked { cursor: acked.cursor });
                 true
@@ -329,10 +336,9 @@ impl Client {
         let call = self.shared.record.begin(caller, op);
         let conversation = CompactString::new(&conversation);
         let applied = Some(self.applied);
-        let request =
-            History { conversation, before: None, after: Some(0), limit: Some(100), applied };
-        match connection.call(Operation::History(request)).await {
-            Ok(page @ OkBody::History(_)) => {
+        let request = build!(History { conversation, after: Some(0), limit: Some(100), applied });
+        match connection.call(Request::History(request)).await {
+            Ok(page @ Response::HistoryPage(_)) => {
                 self.shared.record.ok(caller, call, Answer::of(&page));
                 true
             }
@@ -356,18 +362,17 @@ impl Client {
         members.extend(silent_members.map(|name| (*name).to_owned()));
         let until_delivered = random.percent(30);
         let is_channel = random.percent(self.shared.other_ops_percent);
-        let request = CreateConversation {
+        let request = build!(CreateConversation {
             kind: if is_channel { ConversationKind::Channel } else { ConversationKind::Group },
             members: members.iter().map(CompactString::new).collect(),
-            name: None,
             retention: until_delivered.then_some(Retention::UntilDelivered),
-            client_id: CompactString::new(&client_id),
-        };
+            client_id: CompactString::new(&client_id)
+        });
         members.push(self.user.clone());
-        let operation = Operation::CreateConversation(request);
+        let operation = Request::CreateConversation(request);
         let call = self.begin(caller, &operation);
         match connection.call(operation).await {
-            Ok(OkBody::Created(created)) => {
+            Ok(Response::Created(created)) => {
                 self.applied = self.applied.max(created.applied);
                 let conversation = String::from(created.conversation);
                 self.shared.groups.lock().push((conversation.clone(), members));

@@ -5,11 +5,8 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use roost_checker::history::{Answer, Op};
-use roost_protocol::added::{AddedOperation, AddedPush, Append};
-use roost_protocol::current::{self, Frame, Request, RequestKind, Response};
-use roost_protocol::reply::ItemsPush;
 use roost_protocol::{
-    AnyAnswer, AnyOperation, AnyPush, Encoding, ErrorBody, OkBody, Operation, Push,
+    Append, Encoding, ErrorBody, Frame, ItemsPush, Push, Request, RequestKind, Response,
 };
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
@@ -91,20 +88,12 @@ impl Connection {
     }
 
     /// One call.
-    pub(crate) async fn call(&mut self, operation: Operation) -> Result<OkBody, CallError> {
+    pub(crate) async fn call(&mut self, operation: Request) -> Result<Response, CallError> {
         self.calls(vec![operation]).await.pop().expect("one call, one answer")
     }
 
-    /// One call of an operation that was added since [`Operation`] was released.
-    pub(crate) async fn call_added(
-        &mut self,
-        operation: impl Into<AddedOperation>,
-    ) -> Result<AnyAnswer, CallError> {
-        self.execute(&AnyOperation::Added(operation.into()).into()).await.map(released_form)
-    }
-
-    /// One call of any operation, with the current types.
-    pub(crate) async fn request<O: current::Operation>(
+    /// One call, with the type of its response.
+    pub(crate) async fn request<O: roost_protocol::Operation>(
         &mut self,
         operation: O,
     ) -> Result<O::Response, CallError> {
@@ -120,22 +109,18 @@ impl Connection {
     /// Pipelines several calls. Returns their responses in order.
     pub(crate) async fn calls(
         &mut self,
-        operations: Vec<Operation>,
-    ) -> Vec<Result<OkBody, CallError>> {
+        operations: Vec<Request>,
+    ) -> Vec<Result<Response, CallError>> {
         // Half of the bursts are spread over several batches.
         let (is_spread, mut waiting) = (operations.len().is_multiple_of(2), Vec::new());
         for operation in operations {
-            waiting.push(self.send_request(&operation.into()));
+            waiting.push(self.send_request(&operation));
             if is_spread {
                 tokio::time::sleep(std::time::Duration::from_millis(3)).await;
             }
         }
         let waiting = waiting.into_iter().collect();
-        let released = |response| match released_form(response) {
-            AnyAnswer::Released(ok) => ok,
-            AnyAnswer::Added(_) => unreachable!("an answer is decoded as its operation's"),
-        };
-        self.responses(waiting).await.into_values().map(|answer| answer.map(released)).collect()
+        self.responses(waiting).await.into_values().collect()
     }
 
     fn send_request(&mut self, operation: &Request) -> (u64, RequestKind) {
@@ -241,9 +226,9 @@ impl Connection {
         None
     }
 
-    fn handle_push(&mut self, push: current::Push) {
-        match AnyPush::from_current(push) {
-            Some(AnyPush::Released(Push::Items(push))) if self.is_recorded => {
+    fn handle_push(&mut self, push: roost_protocol::Push) {
+        match push {
+            Push::Items(push) if self.is_recorded => {
                 self.applied = self.applied.max(push.applied);
                 self.seen = push.items.last().map_or(self.seen, |item| item.seq);
                 let op = Op::Push { user: self.user.clone(), connection: self.call };
@@ -251,13 +236,9 @@ impl Connection {
                 let answer = Answer::Items { items, head: 0, tail, more: false, applied: 0 };
                 self.record.record_event(self.caller, op, answer);
             }
-            Some(AnyPush::Released(Push::Items(push))) => self.pushes.push(push),
-            Some(AnyPush::Added(AddedPush::Piece(chunk))) => self.chunks.push(chunk),
+            Push::Items(push) => self.pushes.push(push),
+            Push::Piece(chunk) => self.chunks.push(chunk),
             _ => {}
         }
     }
-}
-
-fn released_form(response: Response) -> AnyAnswer {
-    AnyAnswer::from_current(response).expect("a released operation has a released response")
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use roost_generator::Kind;
-use roost_protocol::current::RequestKind;
+use roost_protocol::RequestKind;
 use roost_storage::command::Command;
 
 /// The prefix of a run's coverage line.

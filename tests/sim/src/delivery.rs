@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use roost_storage::command::{Attempt, Command, Reply, Target};
-use roost_storage::limits::MAX_TTL_MS;
-use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Retention, UserId,
-};
+use roost_storage::command::{Attempt, Command, Reply};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::devices::DeviceKind;
+use roost_storage::messages::{MAX_TTL_MS, Target};
+use roost_storage::model::{ClientId, ConversationId, DeviceId, UserId};
+use roost_storage::retention::Retention;
 use tokio::time::sleep;
 
 use crate::backend::Backend;

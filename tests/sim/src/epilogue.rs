@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
 use parking_lot::Mutex;
-use roost_storage::command::{Attempt, Command, Reply, Target};
+use roost_storage::command::{Attempt, Command, Reply};
+use roost_storage::messages::Target;
 use roost_storage::model::{ClientId, UserId};
 use roost_storage::store::MetadataKey;
 

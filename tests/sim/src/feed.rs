@@ -7,9 +7,10 @@ use std::time::Duration;
 use roost_cluster::Cluster;
 use roost_storage::Fault;
 use roost_storage::command::Command;
-use roost_storage::feed::FeedKept;
-use roost_storage::model::{ConversationId, ItemContent, UserId};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::queues::ItemContent;
 use roost_storage::store::Store;
+use roost_storage::webhooks::FeedKept;
 use tokio::time::{Instant, sleep};
 
 /// The state machine version that introduced the feed.

@@ -17,18 +17,17 @@ use std::time::Duration;
 
 use roost_cluster::{Cluster, FileError, SubmitError};
 use roost_storage::Fault;
-use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target};
-use roost_storage::files::FileCommand;
+use roost_storage::command::{Actor, Attempt, Command, Reply};
+use roost_storage::files::{
+    Attachment, FileCommand, FileId, FileRecord, FileRef, Files, Holder, Keeping, Part, Upload,
+};
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::fs::{Disk as _, OpenMode};
 use roost_storage::limits::MAX_PAGE;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{
-    Attachment, ClientId, ConversationId, Extras, FileId, FileRecord, FileRef, Files, Holder,
-    Keeping, Part, Upload, UserId,
-};
+use roost_storage::messages::{Extras, HistoryRange, PostRequest, Revision, Target};
+use roost_storage::model::{ClientId, ConversationId, UserId};
 use roost_storage::parts::{FOLDER, Found, PartName, Parts};
-use roost_storage::store::{HistoryRange, Store};
+use roost_storage::store::Store;
 use tokio::time::{Instant, sleep};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use roost_cluster::SubmitError;
-use roost_storage::command::{Reply, Target};
+use roost_storage::command::Reply;
 use roost_storage::fs::sim::Trouble;
+use roost_storage::messages::Target;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use roost_cluster::Unfit;
-use roost_storage::command::Target;
+use roost_storage::messages::Target;
 use tokio::time::Instant;
 
 use crate::client::IdleDevice;

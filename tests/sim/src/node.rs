@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use roost::auth::Auth;
-use roost::edge::{EdgeOptions, Hub, LocalEdge};
-use roost::keys::TokenKeys;
-use roost::node::GRACE;
 use roost_cluster::{Cluster, Founding, NodeChange, NodeOptions, ReplicaOptions, host};
+use roost_config::auth::Auth;
+use roost_config::keys::TokenKeys;
+use roost_edge::{EdgeOptions, Hub, LocalEdge};
+use roost_node::GRACE;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk, Trouble};

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use roost_storage::Fault;
+use roost_storage::conversations::Prefix;
 use roost_storage::limits::MAX_PAGE;
+use roost_storage::messages::HistoryRange;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{HistoryRange, MetadataKey, Prefix, Store, View};
+use roost_storage::store::{MetadataKey, Store, View};
 
 use crate::world::World;
 

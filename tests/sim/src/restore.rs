@@ -10,12 +10,14 @@ mod import;
 mod outside;
 
 use anyhow::{Context as _, bail, ensure};
-use roost::auth::Rights;
+use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
-use roost_storage::command::{Command, Reply, Target};
-use roost_storage::feed::FeedKept;
-use roost_storage::limits::MAX_TTL_MS;
-use roost_storage::model::{ConversationId, DeviceId, DeviceKind, Retention};
+use roost_storage::command::{Command, Reply};
+use roost_storage::devices::DeviceKind;
+use roost_storage::messages::{MAX_TTL_MS, Target};
+use roost_storage::model::{ConversationId, DeviceId};
+use roost_storage::retention::Retention;
+use roost_storage::webhooks::FeedKept;
 
 use self::backup::Backup;
 use self::outside::{AssignedIds, Mirror, create_group, request};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use roost::edge::LocalEdge;
+use roost_edge::LocalEdge;
 use roost_protocol::Encoding;
 use tokio::sync::mpsc;
 

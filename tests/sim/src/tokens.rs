@@ -1,8 +1,8 @@
 //! The users' tokens, signed with a key that the seed decides.
 
-use roost::auth::{Auth, Grant, Rights};
-use roost::keys::{TokenKeys, key_id};
 use roost_cluster::host;
+use roost_config::auth::{Auth, Grant, Rights};
+use roost_config::keys::{TokenKeys, key_id};
 use roost_storage::model::UserId;
 
 use crate::node::EPOCH_MS;

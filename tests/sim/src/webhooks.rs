@@ -11,14 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost::edge::LocalReceiver;
 use roost_checker::history::{Answer, Op};
+use roost_edge::LocalReceiver;
 use roost_storage::Fault;
 use roost_storage::command::Command;
-use roost_storage::feed::{FeedKept, WebhookSettings};
 use roost_storage::limits::MAX_PAGE;
-use roost_storage::model::{ConversationId, ItemContent, UserId, WebhookId};
+use roost_storage::model::{ConversationId, UserId, WebhookId};
+use roost_storage::queues::ItemContent;
 use roost_storage::store::Store;
+use roost_storage::webhooks::{FeedKept, WebhookSettings};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

@@ -16,7 +16,6 @@ const PAGE_TIME: Duration = Duration::from_secs(3);
 
 /// The result of a bucket check.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct BucketCheck {
     /// The number of objects that match the state.
     pub intact: u64,

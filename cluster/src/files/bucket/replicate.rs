@@ -29,7 +29,6 @@ pub(crate) type Source<'a> =
     &'a (dyn Fn(PartName, Part) -> BoxFuture<'a, Result<Option<Bytes>, String>> + Sync);
 
 /// A copy request.
-#[doc(hidden)]
 pub struct ObjectCopy<'a> {
     pub store: &'a Arc<Store>,
     pub objects: &'a dyn ObjectStore,
@@ -40,9 +39,7 @@ pub struct ObjectCopy<'a> {
 }
 
 /// The result of copying one page.
-#[doc(hidden)]
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct CopiedPage {
     pub copied: Vec<ObjectName>,
     /// Objects missing from both source and destination.
@@ -58,7 +55,6 @@ enum Outcome {
 }
 
 /// About how many of these files come after an object. Their IDs are random.
-#[doc(hidden)]
 pub fn share_after(name: Option<ObjectName>, all: u64) -> u64 {
     let passed = name.map_or(0, |name| u128::from_be_bytes(name.of.0.0) >> 64);
     all - ((u128::from(all) * passed) >> 64) as u64

@@ -50,7 +50,6 @@ pub trait ObjectStore: Send + Sync {
 }
 
 /// The parts of files in backups: the last resort of a read.
-#[doc(hidden)]
 #[async_trait]
 pub trait Backups: Send + Sync {
     /// A part's verified bytes, if they are there.

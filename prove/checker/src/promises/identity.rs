@@ -76,9 +76,9 @@ fn is_revised(index: &Index<'_>, conversation: &str, one: &Message, other: &Mess
     let retention_changes = index.changes.conversations.get(conversation);
     index.key(conversation, one) == index.key(conversation, other)
         && one.at_ms == other.at_ms
-        && one.files() == other.files()
+        && one.files == other.files
         && (one.body.as_bytes() == other.body.as_bytes()
-            || one.status().streaming != other.status().streaming
+            || one.streaming != other.streaming
             || changes.is_some_and(|changes| !changes.edits.is_empty()))
         && (one.expires_at_ms == other.expires_at_ms
             || retention_changes.is_some_and(|changes| !changes.retention_changes.is_empty()))

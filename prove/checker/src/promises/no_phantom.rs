@@ -63,10 +63,7 @@ fn check_message(
     let mut edits = changes.into_iter().flat_map(|changes| &changes.edits);
     let is_edit = edits.any(|edit| edit.effect.begin < event && Some(edit.body) == text);
     // The text of an interrupted message is compared with its chunks instead.
-    if !is_edit
-        && !message.status().interrupted
-        && !calls.clone().any(|call| has_same_body(call.op))
-    {
+    if !is_edit && !message.interrupted && !calls.clone().any(|call| has_same_body(call.op)) {
         report_anomaly(
             "corrupt",
             "it was read with a body that no attempt had",
@@ -96,9 +93,7 @@ fn has_extras(index: &Index<'_>, op: &Op, message: &Message, event: usize) -> bo
     let Op::Send { extras, .. } = op else { return false };
     let no_extras = Extras::default();
     let sent = extras.as_deref().unwrap_or(&no_extras);
-    let more = message.more.as_ref().map(|more| &more.extras);
-    let mut observed = Extras::of(message.content_type.as_deref(), more);
-    (observed.thread, observed.streaming) = (message.status().thread, sent.streaming);
+    let mut observed = Extras { streaming: sent.streaming, ..Extras::of(message) };
     for (observed, sent) in observed.mentions.iter_mut().zip(&sent.mentions) {
         if index.changes.may_be_deleted(sent, event) {
             observed.clone_from(sent);

@@ -64,7 +64,7 @@ fn check_message(index: &Index<'_>, report: &mut Report, observation: &Observati
                 || format!("message {} of {conversation} at index {applied} {detail}", message.seq);
             report.add(guarantee, anomaly, describe, &[evidence, event]);
         };
-    let observed_reactions = message.more.as_ref().map_or(&[][..], |more| &more.reactions);
+    let observed_reactions = &message.reactions;
     let Some(changes) = index.changes.messages.get(&(conversation, message.seq)) else {
         if !observed_reactions.is_empty() {
             report_anomaly(2, "invented reaction", "has reactions, and nobody reacted", event);

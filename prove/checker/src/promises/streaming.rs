@@ -83,12 +83,12 @@ impl<'h> StreamedTexts<'_, 'h> {
         message: &Message,
         event: usize,
     ) {
-        let (position, status) = ((conversation, message.seq), message.status());
+        let position = (conversation, message.seq);
         let is_valid = match (self.index.streamed_start(position), message.body.text()) {
-            (None, _) => !status.streaming && !status.interrupted,
+            (None, _) => !message.streaming && !message.interrupted,
             (Some(_), None) => false,
-            (Some(start), Some(body)) if status.streaming => body == start,
-            (Some(start), Some(body)) if status.interrupted => {
+            (Some(start), Some(body)) if message.streaming => body == start,
+            (Some(start), Some(body)) if message.interrupted => {
                 body.starts_with(start) && self.was_written(position, 0, body, event)
             }
             (Some(_), Some(body)) => self.is_edit(position, body, event),
@@ -96,7 +96,7 @@ impl<'h> StreamedTexts<'_, 'h> {
         if !is_valid {
             let (seq, body) = (message.seq, message.body.text());
             let describe =
-                || format!("message {seq} of {conversation} has {body:?} with {status:?}");
+                || format!("message {seq} of {conversation} has {body:?} in {message:?}");
             report.add(GUARANTEE, "corrupt streamed text", describe, &[event]);
         }
     }

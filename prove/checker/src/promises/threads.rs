@@ -75,7 +75,7 @@ fn check_page<'h>(index: &Index<'h>, report: &mut Report, threads: &Threads<'h>,
     };
     let mut last = *after;
     for message in messages {
-        if message.status().thread != Some(*root) || message.seq <= last {
+        if message.thread != Some(*root) || message.seq <= last {
             let describe =
                 || format!("thread {root} of {conversation} has {} after {last}", message.seq);
             report.add(2, "foreign reply", describe, &[call.begin, event]);
@@ -112,7 +112,7 @@ fn check_reply_count<'h>(
     let is_kept = |seq| !index.may_be_absent((conversation, seq), None, event);
     let max = replies.iter().filter(|it| it.begin < event && !it.seq.is_some_and(is_recalled));
     let min = replies.iter().filter(|it| it.is_visible_at(applied) && it.seq.is_some_and(is_kept));
-    let (possible, reported) = (min.count() as u64..=max.count() as u64, root.status().reply_count);
+    let (possible, reported) = (min.count() as u64..=max.count() as u64, root.reply_count);
     if !possible.contains(&reported) {
         let describe = || {
             format!(

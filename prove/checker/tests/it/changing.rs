@@ -2,7 +2,7 @@
 
 use roost_checker::{Answer, Op};
 use roost_protocol::limits::DEDUP_WINDOW_MS;
-use roost_protocol::{Item, ItemContent, MemberChange};
+use roost_protocol::{Item, ItemContent, MemberChange, build};
 
 use crate::by_hand::{assert_valid, assert_violation, valid_history};
 use crate::support::{Script, ack, connected, item, item_with, page, pull, send, sent, sent_at};
@@ -26,7 +26,7 @@ fn expiring_item(seq: u64, client_id: &str, message: u64, expires_at_ms: u64) ->
 }
 
 pub(crate) fn expired(seq: u64) -> Item {
-    Item { seq, content: ItemContent::Expired }
+    build!(Item { seq, content: ItemContent::Expired })
 }
 
 #[test]
@@ -176,7 +176,7 @@ pub(crate) fn group_send(client_id: &str) -> Op {
 
 fn member(seq: u64, user: &str, change: MemberChange) -> Item {
     let content = ItemContent::Member { conversation: "d".into(), user: user.into(), change };
-    Item { seq, content }
+    build!(Item { seq, content })
 }
 
 /// Alice makes a group with bob, sends, removes bob, and sends again; bob's queue is as given.

@@ -1,7 +1,7 @@
 //! Hand-written histories for promise 20: each cause of removal, and near misses.
 
 use roost_checker::{Answer, History, Op, Verdict, check};
-use roost_protocol::{Item, ItemContent, Reacted, Recalled, Retention};
+use roost_protocol::{Item, ItemContent, Reacted, Recalled, Retention, build};
 
 use crate::by_hand::{assert_valid, assert_violation};
 use crate::changing::{expired, group_send, send_with_ttl};
@@ -53,8 +53,8 @@ pub(crate) fn recall(seq: u64) -> Op {
 }
 
 fn recalled(seq: u64) -> Item {
-    let message = Recalled { seq, sender: "alice".into(), at_ms: seq };
-    Item { seq, content: ItemContent::Recall { conversation: "d".into(), message } }
+    let message = build!(Recalled { seq, sender: "alice".into(), at_ms: seq });
+    build!(Item { seq, content: ItemContent::Recall { conversation: "d".into(), message } })
 }
 
 fn retain(retention: Retention) -> Op {
@@ -225,7 +225,10 @@ fn an_edit_of_a_cleared_message_may_be_expired_and_later_a_recall() {
         }
         script.bob_reads(vec![item(1, "a", 1), item(2, "b", 2), expired(3)], 4);
         script.done(recall(1), 5);
-        script.bob_reads(vec![recalled(1), item(2, "b", 2), Item { seq: 3, ..recalled(1) }], 5);
+        script.bob_reads(
+            vec![recalled(1), item(2, "b", 2), build!(Item { seq: 3, ..recalled(1) })],
+            5,
+        );
         script
     };
     scenario(true).assert_no_violations();
@@ -256,9 +259,10 @@ fn a_former_member_loses_reactions_and_keeps_their_messages() {
         let (user, conversation, reaction) = ("alice".into(), "d".into(), "+1".into());
         script.done(Op::React { user, conversation, seq: 1, reaction, on: true }, 0);
         let reaction =
-            Reacted { seq: 1, user: "alice".into(), text: "+1".into(), on: true, count: 1 };
+            build!(Reacted { seq: 1, user: "alice".into(), text: "+1".into(), on: true, count: 1 });
         let content = ItemContent::Reaction { conversation: "d".into(), reaction };
-        script.bob_reads(vec![item(1, "a", 1), item(2, "b", 2), Item { seq: 3, content }], 3);
+        script
+            .bob_reads(vec![item(1, "a", 1), item(2, "b", 2), build!(Item { seq: 3, content })], 3);
         script.done(Op::Leave { user: leaves.into(), conversation: "d".into() }, 0);
         script.bob_reads(items, 9);
         script

@@ -2,7 +2,7 @@
 
 use roost_checker::history::Extras;
 use roost_checker::{Answer, Op};
-use roost_protocol::{Message, Status};
+use roost_protocol::{Message, build};
 
 use crate::support::Script;
 
@@ -54,19 +54,16 @@ pub(crate) fn message(seq: u64) -> Message {
     message_with(seq, "text", |_| {})
 }
 
-pub(crate) fn message_with(seq: u64, body: &str, change: impl FnOnce(&mut Status)) -> Message {
-    let mut status = Status::default();
-    change(&mut status);
-    Message {
+pub(crate) fn message_with(seq: u64, body: &str, change: impl FnOnce(&mut Message)) -> Message {
+    let mut message = build!(Message {
         seq,
         sender: "alice".into(),
         at_ms: seq,
-        body: roost_protocol::Body::from(body).sent_with(Vec::new(), status),
-        content_type: None,
-        client_id: seq.to_string().into(),
-        expires_at_ms: None,
-        more: None,
-    }
+        body: body.into(),
+        client_id: seq.to_string().into()
+    });
+    change(&mut message);
+    message
 }
 
 impl Script {

@@ -2,7 +2,7 @@
 
 use roost_checker::{Answer, Op};
 use roost_protocol::MemberChange::{self, Joined, Left, Removed};
-use roost_protocol::{Item, ItemContent, Reacted};
+use roost_protocol::{Item, ItemContent, Reacted, build};
 
 use crate::by_hand::assert_violation;
 use crate::group::{add_bob, created, edit, message, remove_bob};
@@ -18,7 +18,10 @@ fn first_message() -> ItemContent {
 
 /// The history after bob has read these items.
 fn read(mut script: Script, contents: impl IntoIterator<Item = ItemContent>) -> Script {
-    script.bob_reads((1..).zip(contents).map(|(seq, content)| Item { seq, content }).collect(), 0);
+    script.bob_reads(
+        (1..).zip(contents).map(|(seq, content)| build!(Item { seq, content })).collect(),
+        0,
+    );
     script
 }
 
@@ -105,7 +108,13 @@ fn a_reaction_that_was_removed_does_not_return() {
     };
     let item = |on: &bool| ItemContent::Reaction {
         conversation: "g".into(),
-        reaction: Reacted { seq: 1, user: "bob".into(), text: "+".into(), on: *on, count: 0 },
+        reaction: build!(Reacted {
+            seq: 1,
+            user: "bob".into(),
+            text: "+".into(),
+            on: *on,
+            count: 0
+        }),
     };
     let scenario = |shown: &[bool]| {
         read(

@@ -2,7 +2,7 @@
 
 use roost_checker::Op;
 use roost_checker::history::Extras;
-use roost_protocol::{Item, ItemContent, Message, Reaction};
+use roost_protocol::{Item, ItemContent, Message, Reaction, build};
 
 use crate::by_hand::assert_violation;
 use crate::disappearing::recall;
@@ -76,9 +76,8 @@ fn data_and_mentions_round_trip_except_for_deleted_user_names() {
         }
         let items = changed(|message| {
             message.sender = sender.into();
-            let extras = &mut message.more.get_or_insert_default().extras;
-            extras.mentions = vec![mention.into()];
-            extras.data = [("k".into(), value.into())].into();
+            message.mentions = vec![mention.into()];
+            message.data = [("k".into(), value.into())].into();
         });
         script.bob_reads(items, 1);
         script
@@ -101,8 +100,8 @@ fn reaction_counts_match_the_users_who_reacted() {
         script.done(react("alice", true), 2);
         script.done(react("bob", true), 3);
         script.done(react("bob", false), 4);
-        let reactions = vec![Reaction { text: "+1".into(), count, mine }];
-        let items = changed(|message| message.more.get_or_insert_default().reactions = reactions);
+        let reactions = vec![build!(Reaction { text: "+1".into(), count, mine })];
+        let items = changed(|message| message.reactions = reactions);
         script.bob_reads(if count == 0 { vec![item(1, "a", 1)] } else { items }, applied);
         script
     };

@@ -1,7 +1,7 @@
 //! Hand-written histories for search visibility.
 
 use roost_checker::{Answer, Op};
-use roost_protocol::Message;
+use roost_protocol::{Message, build};
 
 use crate::by_hand::assert_violation;
 use crate::group::{add_bob, created, edit, message, recall, remove_bob};
@@ -87,7 +87,12 @@ fn an_expired_message_is_not_found() {
     let with = |applied| {
         let mut script = created(&["bob"]);
         (1..=3).for_each(|seq| script.posts(seq));
-        find(&mut script, "bob", ("g", Message { expires_at_ms: Some(2), ..message(1) }), applied);
+        find(
+            &mut script,
+            "bob",
+            ("g", build!(Message { expires_at_ms: Some(2), ..message(1) })),
+            applied,
+        );
         script
     };
     with(1).assert_no_violations();

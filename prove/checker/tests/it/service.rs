@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use roost_checker::{Answer, Event, History, Op, Stage};
-use roost_protocol::{Item, ItemContent, Message};
+use roost_protocol::{Item, ItemContent, Message, build};
 
 const USERS: [&str; 4] = ["u0", "u1", "u2", "u3"];
 const GROUP: &str = "g";
@@ -234,21 +234,18 @@ impl Service {
         };
         let seq = *state.tails.entry(conversation.clone()).and_modify(|seq| *seq += 1).or_insert(1);
         let at_ms = state.applied * 10;
-        let message = Message {
+        let message = build!(Message {
             seq,
             sender: user.as_str().into(),
             at_ms,
             body: body.as_str().into(),
-            content_type: None,
-            client_id: client_id.as_str().into(),
-            expires_at_ms: None,
-            more: None,
-        };
+            client_id: client_id.as_str().into()
+        });
         for member in members {
             let queue = state.queues.entry(member).or_default();
             let conversation = conversation.as_str().into();
             let content = ItemContent::Message { conversation, message: message.clone() };
-            queue.push(Item { seq: queue.len() as u64 + 1, content });
+            queue.push(build!(Item { seq: queue.len() as u64 + 1, content }));
         }
         let applied = state.applied;
         state.dedup.insert(key, (conversation.clone(), seq, at_ms, applied));

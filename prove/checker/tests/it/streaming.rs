@@ -2,7 +2,6 @@
 
 use roost_checker::history::Extras;
 use roost_checker::{Answer, Op};
-use roost_protocol::Status;
 
 use crate::by_hand::assert_violation;
 use crate::group::{created, edit, message_with};
@@ -41,7 +40,7 @@ fn a_streamed_chunk_matches_the_text_appended_at_its_offset() {
 
 #[test]
 fn a_message_has_the_whole_text_unless_it_is_marked() {
-    let with = |body, mark: fn(&mut Status)| {
+    let with = |body, mark: fn(&mut roost_protocol::Message)| {
         let mut script = streaming();
         script.times_out(edit("end", "text one two three"));
         script.reads_first(message_with(1, body, mark), 2);

@@ -1,7 +1,7 @@
 //! Helpers for writing histories concisely.
 
 use roost_checker::{Answer, Event, History, Op, Report, Stage, check};
-use roost_protocol::{Item, ItemContent, Message};
+use roost_protocol::{Item, ItemContent, Message, build};
 
 /// A history builder.
 #[derive(Default)]
@@ -162,15 +162,12 @@ pub(crate) fn item(seq: u64, client_id: &str, message: u64) -> Item {
 }
 
 pub(crate) fn item_with(seq: u64, message: u64, client_id: &str, body: &str, at_ms: u64) -> Item {
-    let message = Message {
+    let message = build!(Message {
         seq: message,
         sender: "alice".into(),
         at_ms,
         body: body.into(),
-        content_type: None,
-        client_id: client_id.into(),
-        expires_at_ms: None,
-        more: None,
-    };
-    Item { seq, content: ItemContent::Message { conversation: "d".into(), message } }
+        client_id: client_id.into()
+    });
+    build!(Item { seq, content: ItemContent::Message { conversation: "d".into(), message } })
 }

@@ -6,9 +6,7 @@ use std::time::Duration;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, Op};
-use roost_client::Connection;
-use roost_client::protocol::added::{AddedPush, Append, Partial};
-use roost_client::protocol::{AnyOperation, Push};
+use roost_client::protocol::{Append, Partial, Push};
 use tokio::time::Instant;
 
 use super::session::Session;
@@ -32,21 +30,11 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
             tokio::time::sleep(Duration::from_millis(50)).await;
             continue;
         };
-        let Some(mut added) = session.connection.as_ref().map(Connection::added_pushes) else {
-            continue;
-        };
         let mut acknowledged = cursor;
         let leave = Instant::now() + Duration::from_secs_f64(session.rng.random_range(1.0..8.0));
         while session.shared.is_running() && Instant::now() < leave && session.connection.is_some()
         {
-            let pushed = tokio::select! {
-                pushed = tokio::time::timeout(Duration::from_millis(200), pushes.next()) => pushed,
-                Some(AddedPush::Piece(chunk)) = added.next() => {
-                    record_chunk(&mut session, chunk).await;
-                    continue;
-                }
-            };
-            match pushed {
+            match tokio::time::timeout(Duration::from_millis(200), pushes.next()).await {
                 Ok(Some(Push::Items(push))) => {
                     let last = push.items.last().map_or(newest, |item| item.seq);
                     let op = Op::Push { user: session.user.name.clone(), connection };
@@ -64,6 +52,7 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
                         session.ack(acknowledged).await;
                     }
                 }
+                Ok(Some(Push::Piece(chunk))) => record_chunk(&mut session, chunk).await,
                 Ok(Some(_)) => {}
                 Ok(None) => break,
                 // When idle, acknowledge outstanding items to reopen the window.
@@ -88,6 +77,6 @@ async fn record_chunk(session: &mut Session, chunk: Append) {
         let mut partial = Partial::default();
         (partial.conversation, partial.seq) = (conversation, seq);
         // The result is recorded in the history.
-        let _ = session.call_any(AnyOperation::Added(partial.into())).await;
+        let _ = session.call(partial.into()).await;
     }
 }

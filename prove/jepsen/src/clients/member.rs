@@ -7,11 +7,9 @@ use std::time::Duration;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use roost_client::protocol::added::Search;
-use roost_client::protocol::request::History;
 use roost_client::protocol::{
-    Additions, AnyOperation, CompactString, Effect, Item, ItemContent, MemberChange, OkBody,
-    Operation,
+    CompactString, Effect, History, Item, ItemContent, MemberChange, Request, Response, Search,
+    build,
 };
 use tokio::time::{Instant, sleep};
 
@@ -86,7 +84,7 @@ pub(super) async fn run(
         if shared.cluster.has_all_features() && member.session.rng.random_bool(0.1) {
             let query = member.query();
             // The result is recorded in the history.
-            let _ = member.session.call_any(query).await;
+            let _ = member.session.call(query).await;
             continue;
         }
         for request in member.next_requests() {
@@ -98,7 +96,7 @@ pub(super) async fn run(
 }
 
 impl Member {
-    fn next_requests(&mut self) -> Vec<Operation> {
+    fn next_requests(&mut self) -> Vec<Request> {
         let Session { shared, user, rng, .. } = &mut self.session;
         let mut others = shared.community.lock().present.clone();
         others.retain(|other| *other != user.name);
@@ -111,34 +109,35 @@ impl Member {
             sent: &self.sent,
             seen: &self.seen,
             threads: &self.threads,
-            is_upgraded: shared.cluster.has_all_features(),
         };
         generator.next()
     }
 
     /// A request for a page of a thread, or a search.
-    fn query(&mut self) -> AnyOperation {
+    fn query(&mut self) -> Request {
         let rng = &mut self.session.rng;
         if rng.random_bool(0.5)
             && let Some((conversation, root)) = self.threads.choose(rng).cloned()
         {
             let after = Some(if rng.random_bool(0.3) { root + rng.random_range(0..20) } else { 0 });
             let limit = [2, 100].choose(rng).copied();
-            let page = History { conversation, before: None, after, limit, applied: None };
-            let mut additions = Additions::default();
-            additions.thread = Some(root);
-            return AnyOperation::Released(Operation::History(page), additions);
+            return Request::History(build!(History {
+                conversation,
+                after,
+                limit,
+                thread: Some(root)
+            }));
         }
         let mut search = Search::new(topic(rng));
         search.limit = Some(rng.random_range(1..=100));
         if rng.random_bool(0.3) {
             search.conversation = self.seen.choose(rng).map(|message| message.0.clone());
         }
-        AnyOperation::Added(search.into())
+        search.into()
     }
 
     /// Makes a request, retrying where that is safe. Returns whether it succeeded.
-    async fn issue(&mut self, request: Operation) -> bool {
+    async fn issue(&mut self, request: Request) -> bool {
         for _ in 0..MAX_RETRIES {
             if !self.session.shared.is_running() {
                 break;
@@ -153,21 +152,22 @@ impl Member {
                     return true;
                 }
                 Err(error)
-                    if error.outcome_unknown() && request.kind().effect() == Effect::Named => {}
+                    if error.outcome_unknown() && request.kind().effect() == Effect::Idempotent => {
+                }
                 Err(_) => break,
             }
         }
         false
     }
 
-    fn record_response(&mut self, ok: OkBody) {
+    fn record_response(&mut self, ok: Response) {
         let mut community = self.session.shared.community.lock();
         match ok {
-            OkBody::Sent(sent) => {
+            Response::Sent(sent) => {
                 community.conversations.insert(sent.conversation.clone());
                 remember(&mut self.sent, (sent.conversation, sent.seq));
             }
-            OkBody::Created(created) => {
+            Response::Created(created) => {
                 community.conversations.insert(created.conversation.clone());
                 community.groups.push(created.conversation.clone());
                 self.owned.push(created.conversation);
@@ -193,7 +193,7 @@ impl Member {
     fn record_item(&mut self, item: Item) {
         match item.content {
             ItemContent::Message { conversation, message } => {
-                if let Some(root) = message.status().thread {
+                if let Some(root) = message.thread {
                     remember(&mut self.threads, (conversation.clone(), root));
                 }
                 remember(&mut self.seen, (conversation, message.seq));

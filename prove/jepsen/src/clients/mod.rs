@@ -29,8 +29,7 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use roost_checker::{Answer, Op};
-use roost_client::protocol::request::CreateConversation;
-use roost_client::protocol::{ConversationKind, Token};
+use roost_client::protocol::{ConversationKind, CreateConversation, Token, build};
 use roost_client::{Calls as _, Transport};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -244,13 +243,11 @@ async fn make_groups(shared: &Shared) -> anyhow::Result<Vec<Group>> {
             ttl_ms: None,
         };
         let ticket = shared.recorder.invoke(0, 1, op);
-        let request = CreateConversation {
+        let request = build!(CreateConversation {
             kind: ConversationKind::Group,
             members: members[1..].iter().map(Into::into).collect(),
-            name: None,
-            retention: None,
-            client_id: format!("group{n}").into(),
-        };
+            client_id: format!("group{n}").into()
+        });
         let created = connection.create_conversation(request).await?;
         let id = created.conversation.to_string();
         shared.recorder.ok(ticket, Answer::Created { conversation: id.clone() });

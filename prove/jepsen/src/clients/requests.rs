@@ -11,22 +11,20 @@ use roost_client::protocol::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_ID_BYTES, MAX_MENTIONS,
     MAX_NAME_BYTES, MAX_REACTION_BYTES,
 };
-use roost_client::protocol::request::{
-    Arrange, Ban, ChangeConversation, ChangeMembers, Conversations, CreateConversation, Edit,
-    History, Leave, MarkRead, Members, Mute, OneConversation, Pin, Ping, Profile, QueryPresence,
-    QueryProfiles, React, Reactions, Recall, Relations, SendMessage, SetNotifications, SetPush,
-    SetRelation, SetRetention, SetRole, Typing, Unread,
-};
 use roost_client::protocol::{
-    CompactString, ConversationKind, Extras, Operation, OperationKind as Kind, Past, Post,
-    Retention, Role, Target, Terms, format_compact,
+    AddMembers, Arrange, Ban, ChangeConversation, CompactString, ConversationKind, Conversations,
+    CreateConversation, Edit, History, Leave, MarkRead, Members, Mute, OneConversation, Past, Pin,
+    Ping, Profile, QueryPresence, QueryProfiles, React, Reactions, Recall, Relations,
+    RemoveMembers, Request, RequestKind as Kind, Retention, Role, SendMessage, SetNotifications,
+    SetPush, SetRelation, SetRetention, SetRole, Target, Terms, Typing, Unread, build,
+    format_compact,
 };
-use roost_storage::limits::{MAX_REACTIONS, MAX_TTL_MS};
+use roost_storage::messages::MAX_TTL_MS;
+use roost_storage::reactions::MAX_REACTIONS;
 
 /// The operations that members pick at random, with their weights.
-const WEIGHTS: [(Kind, u32); 32] = [
-    (Kind::Send, 30),
-    (Kind::Post, 40),
+const WEIGHTS: [(Kind, u32); 31] = [
+    (Kind::Send, 70),
     (Kind::Edit, 12),
     (Kind::Recall, 6),
     (Kind::React, 12),
@@ -81,39 +79,34 @@ pub(super) struct RequestGenerator<'a> {
     pub(super) seen: &'a [MessageRef],
     /// The first messages of threads that it knows.
     pub(super) threads: &'a [MessageRef],
-    /// Whether all nodes support the newer fields, which older releases drop or fail on.
-    pub(super) is_upgraded: bool,
 }
 
 impl RequestGenerator<'_> {
     /// The next requests: usually one, none if the member knows nothing to act on.
-    pub(super) fn next(&mut self) -> Vec<Operation> {
+    pub(super) fn next(&mut self) -> Vec<Request> {
         let generated = WEIGHTS.choose_weighted(self.rng, |(_, weight)| *weight);
         let kind = generated.map_or(Kind::Send, |(kind, _)| *kind);
         let kind = if self.owned.is_empty() { Kind::CreateConversation } else { kind };
         let requests = match kind {
-            Kind::Post if !self.is_upgraded => None,
-            Kind::Post if self.rng.random_bool(0.02) => self.max_data_burst(),
-            Kind::React if self.is_upgraded && self.rng.random_bool(0.04) => {
-                self.max_reactions_burst()
-            }
+            Kind::Send if self.rng.random_bool(0.012) => self.max_data_burst(),
+            Kind::React if self.rng.random_bool(0.04) => self.max_reactions_burst(),
             kind => self.request(kind).map(|request| vec![request]),
         };
         requests.unwrap_or_default()
     }
 
-    fn request(&mut self, kind: Kind) -> Option<Operation> {
+    fn request(&mut self, kind: Kind) -> Option<Request> {
         self.user_request(kind)
             .or_else(|| self.message_request(kind))
             .or_else(|| self.group_request(kind))
     }
 
     /// The requests that need no conversation.
-    fn user_request(&mut self, kind: Kind) -> Option<Operation> {
+    fn user_request(&mut self, kind: Kind) -> Option<Request> {
         Some(match kind {
-            Kind::Send => Operation::Send(self.message()?),
-            Kind::Post => Operation::Post(self.post()?),
-            Kind::CreateConversation => Operation::CreateConversation(CreateConversation {
+            Kind::Send if self.rng.random_bool(0.4) => Request::Send(self.message()?),
+            Kind::Send => Request::Send(self.message_with_extras()?),
+            Kind::CreateConversation => Request::CreateConversation(build!(CreateConversation {
                 kind: match self.rng.random_bool(0.25) {
                     true => ConversationKind::Channel,
                     false => ConversationKind::Group,
@@ -121,123 +114,117 @@ impl RequestGenerator<'_> {
                 members: self.users(4),
                 name: Some(self.text(MAX_NAME_BYTES)),
                 retention: Some(self.retention()),
-                client_id: self.next_client_id(),
-            }),
-            Kind::SetRelation => Operation::SetRelation(SetRelation {
+                client_id: self.next_client_id()
+            })),
+            Kind::SetRelation => Request::SetRelation(build!(SetRelation {
                 user: self.user()?,
                 contact: Some(self.rng.random()),
-                text: None,
                 remark: Some(self.text(MAX_NAME_BYTES)),
-                blocked: Some(self.rng.random_bool(0.1)),
-            }),
-            Kind::SetProfile => Operation::SetProfile(Profile {
+                blocked: Some(self.rng.random_bool(0.1))
+            })),
+            Kind::SetProfile => Request::SetProfile(build!(Profile {
                 name: Some(self.text(MAX_NAME_BYTES)),
-                picture: None,
-                data: self.data(),
-            }),
+                data: self.data()
+            })),
             Kind::SetPush => {
                 let token = self.rng.random_bool(0.5).then(|| self.text(MAX_NAME_BYTES));
                 let service = token.as_ref().map(|_| "apns".into());
-                Operation::SetPush(SetPush { token, service })
+                Request::SetPush(build!(SetPush { token, service }))
             }
-            Kind::Conversations => Operation::Conversations(Conversations::default()),
-            Kind::Relations => Operation::Relations(Relations::default()),
-            Kind::Profiles => Operation::Profiles(QueryProfiles { users: self.users(3) }),
-            Kind::Presence => Operation::Presence(QueryPresence { users: self.users(3) }),
-            Kind::Unread => Operation::Unread(Unread::default()),
-            Kind::Ping => Operation::Ping(Ping {}),
+            Kind::Conversations => Request::Conversations(Conversations::default()),
+            Kind::Relations => Request::Relations(Relations::default()),
+            Kind::Profiles => Request::Profiles(build!(QueryProfiles { users: self.users(3) })),
+            Kind::Presence => Request::Presence(build!(QueryPresence { users: self.users(3) })),
+            Kind::Unread => Request::Unread(Unread::default()),
+            Kind::Ping => Request::Ping(Ping::default()),
             _ => return None,
         })
     }
 
     /// The requests that start from a message, in a conversation of any kind.
-    fn message_request(&mut self, kind: Kind) -> Option<Operation> {
+    fn message_request(&mut self, kind: Kind) -> Option<Request> {
         let is_own = kind == Kind::Edit || self.rng.random_bool(0.5);
         let (conversation, seq) =
             if is_own { self.sent } else { self.seen }.choose(self.rng)?.clone();
         Some(match kind {
             Kind::Edit => {
                 let client_id = self.next_client_id();
-                let body = self.body(&client_id).into();
-                Operation::Edit(Edit { conversation, seq, client_id, body })
+                let body = Some(self.body(&client_id).into());
+                Request::Edit(build!(Edit { conversation, seq, client_id, body }))
             }
-            Kind::Recall => {
-                Operation::Recall(Recall { conversation, seq, client_id: self.next_client_id() })
-            }
+            Kind::Recall => Request::Recall(build!(Recall {
+                conversation,
+                seq,
+                client_id: self.next_client_id()
+            })),
             Kind::React => {
                 let reaction = format_compact!("r{}", self.rng.random_range(0..2));
                 let on = self.rng.random_bool(0.7);
-                Operation::React(React { conversation, seq, reaction, on })
+                Request::React(build!(React { conversation, seq, reaction, on }))
             }
-            Kind::Read => Operation::Read(MarkRead { conversation, seq }),
-            Kind::Pin => Operation::Pin(Pin { conversation, seq, on: self.rng.random_bool(0.7) }),
-            Kind::Arrange => Operation::Arrange(Arrange {
+            Kind::Read => Request::Read(build!(MarkRead { conversation, seq })),
+            Kind::Pin => {
+                Request::Pin(build!(Pin { conversation, seq, on: self.rng.random_bool(0.7) }))
+            }
+            Kind::Arrange => Request::Arrange(build!(Arrange {
                 conversation,
                 pinned: Some(self.rng.random()),
                 hidden: Some(self.rng.random()),
                 unread: Some(self.rng.random()),
-                cleared_to: self.rng.random_bool(0.3).then_some(seq),
-            }),
-            Kind::History => Operation::History(History {
+                cleared_to: self.rng.random_bool(0.3).then_some(seq)
+            })),
+            Kind::History => Request::History(build!(History {
                 conversation,
-                before: None,
                 after: Some(seq.saturating_sub(self.rng.random_range(1..60))),
-                limit: Some(self.rng.random_range(1..100)),
-                applied: None,
-            }),
-            Kind::Reactions => {
-                Operation::Reactions(Reactions { conversation, seq, ..Reactions::default() })
-            }
+                limit: Some(self.rng.random_range(1..100))
+            })),
+            Kind::Reactions => Request::Reactions(build!(Reactions { conversation, seq })),
             Kind::SetRetention if self.rng.random_bool(0.3) => {
-                Operation::SetRetention(SetRetention { conversation, retention: self.retention() })
+                Request::SetRetention(build!(SetRetention {
+                    conversation,
+                    retention: self.retention()
+                }))
             }
             Kind::SetNotifications => {
                 let on = self.rng.random();
-                Operation::SetNotifications(SetNotifications { conversation, on })
+                Request::SetNotifications(build!(SetNotifications { conversation, on }))
             }
-            Kind::Conversation => {
-                Operation::Conversation(OneConversation { conversation, applied: None })
-            }
-            Kind::Typing => Operation::Typing(Typing { conversation }),
+            Kind::Conversation => Request::Conversation(build!(OneConversation { conversation })),
+            Kind::Typing => Request::Typing(build!(Typing { conversation })),
             _ => return None,
         })
     }
 
     /// The requests that manage a group or channel, mostly one of the member's own.
-    fn group_request(&mut self, kind: Kind) -> Option<Operation> {
+    fn group_request(&mut self, kind: Kind) -> Option<Request> {
         let is_own = kind != Kind::Leave && self.rng.random_bool(0.8);
         let conversation = if is_own { self.owned } else { self.groups }.choose(self.rng)?.clone();
         let (user, on) = (self.user()?, self.rng.random_bool(0.4));
         Some(match kind {
             Kind::AddMembers => {
-                Operation::AddMembers(ChangeMembers { conversation, members: self.users(2) })
+                Request::AddMembers(build!(AddMembers { conversation, members: self.users(2) }))
             }
             Kind::RemoveMembers => {
-                Operation::RemoveMembers(ChangeMembers { conversation, members: vec![user] })
+                Request::RemoveMembers(build!(RemoveMembers { conversation, members: vec![user] }))
             }
-            Kind::Leave => Operation::Leave(Leave { conversation }),
-            Kind::Members => Operation::Members(Members {
+            Kind::Leave => Request::Leave(build!(Leave { conversation })),
+            Kind::Members => Request::Members(build!(Members { conversation })),
+            Kind::SetRetention => Request::SetRetention(build!(SetRetention {
                 conversation,
-                after: None,
-                limit: None,
-                applied: None,
-            }),
-            Kind::SetRetention => {
-                Operation::SetRetention(SetRetention { conversation, retention: self.retention() })
-            }
-            Kind::ChangeConversation => Operation::ChangeConversation(ChangeConversation {
+                retention: self.retention()
+            })),
+            Kind::ChangeConversation => Request::ChangeConversation(build!(ChangeConversation {
                 conversation,
                 name: Some(self.text(MAX_NAME_BYTES)),
                 data: Some(self.data()),
-                terms: Terms { history: Past::ALL.choose(self.rng).copied(), ..Terms::default() },
-                ..ChangeConversation::default()
-            }),
+                terms: build!(Terms { history: Past::ALL.choose(self.rng).copied() })
+            })),
             Kind::SetRole => {
                 let role = *Role::ALL.choose(self.rng)?;
-                Operation::SetRole(SetRole { conversation, user, role })
+                Request::SetRole(build!(SetRole { conversation, user, role }))
             }
-            Kind::Mute => Operation::Mute(Mute { conversation, user, until_ms: None, on }),
-            Kind::Ban => Operation::Ban(Ban { conversation, user, on }),
+            Kind::Mute => Request::Mute(build!(Mute { conversation, user, on })),
+            Kind::Ban => Request::Ban(build!(Ban { conversation, user, on })),
             _ => return None,
         })
     }
@@ -250,79 +237,76 @@ impl RequestGenerator<'_> {
         };
         let client_id = self.next_client_id();
         let lifetimes = [1, 1_500, 15_000, MAX_TTL_MS];
-        Some(SendMessage {
+        Some(build!(SendMessage {
             target,
             body: self.body(&client_id).into(),
             client_id,
             content_type: self.rng.random_bool(0.2).then(|| self.text(MAX_CONTENT_TYPE_BYTES)),
-            ttl_ms: lifetimes.choose(self.rng).copied().filter(|_| self.rng.random_bool(0.15)),
-        })
+            ttl_ms: lifetimes.choose(self.rng).copied().filter(|_| self.rng.random_bool(0.15))
+        }))
     }
 
-    fn post(&mut self) -> Option<Post> {
+    fn message_with_extras(&mut self) -> Option<SendMessage> {
         let mut message = self.message()?;
-        let mut extras = Extras { silent: self.rng.random_bool(0.1), ..Extras::default() };
+        message.silent = self.rng.random_bool(0.1);
         if self.rng.random_bool(0.3)
             && let Some((conversation, seq)) = self.seen.choose(self.rng)
         {
             message.target = Target::Conversation(conversation.clone());
-            extras.reply_to = Some(*seq);
+            message.reply_to = Some(*seq);
         } else if self.rng.random_bool(0.4) {
             let continues = !self.threads.is_empty() && self.rng.random_bool(0.7);
             let roots = if continues { self.threads } else { self.seen };
             if let Some((conversation, root)) = roots.choose(self.rng) {
                 message.target = Target::Conversation(conversation.clone());
-                message.body = message.body.in_thread(Some(*root));
+                message.thread = Some(*root);
             }
         }
         if self.rng.random_bool(0.4) {
-            extras.mentions = self.users(3);
+            message.mentions = self.users(3);
         }
         if self.rng.random_bool(0.03) {
             let more =
-                (extras.mentions.len()..MAX_MENTIONS).map(|n| padded_number(n, MAX_ID_BYTES));
-            extras.mentions.extend(more);
+                (message.mentions.len()..MAX_MENTIONS).map(|n| padded_number(n, MAX_ID_BYTES));
+            message.mentions.extend(more);
         }
-        if extras == Extras::default() || self.rng.random_bool(0.5) {
-            extras.data = self.data();
+        if self.rng.random_bool(0.5) {
+            message.data = self.data();
         }
-        Some(Post { message, extras: Box::new(extras) })
+        Some(message)
     }
 
-    fn max_data_burst(&mut self) -> Option<Vec<Operation>> {
+    fn max_data_burst(&mut self) -> Option<Vec<Request>> {
         let target = Target::Conversation(self.owned.choose(self.rng)?.clone());
         let post = |_| {
             let client_id = self.next_client_id();
-            let message = SendMessage {
+            let data = [("d".into(), padded_number(0, MAX_DATA_BYTES - 1))].into();
+            Request::Send(build!(SendMessage {
                 target: target.clone(),
                 body: client_id.as_str().into(),
                 client_id,
-                content_type: None,
-                ttl_ms: None,
-            };
-            let data = [("d".into(), padded_number(0, MAX_DATA_BYTES - 1))].into();
-            Operation::Post(Post {
-                message,
-                extras: Box::new(Extras { data, ..Extras::default() }),
-            })
+                data
+            }))
         };
         Some((0..BURST).map(post).collect())
     }
 
-    fn max_reactions_burst(&mut self) -> Option<Vec<Operation>> {
+    fn max_reactions_burst(&mut self) -> Option<Vec<Request>> {
         let (conversation, seq) = self.sent.last()?;
-        let react = |n| React {
-            conversation: conversation.clone(),
-            seq: *seq,
-            reaction: padded_number(n, MAX_REACTION_BYTES),
-            on: true,
+        let react = |n| {
+            build!(React {
+                conversation: conversation.clone(),
+                seq: *seq,
+                reaction: padded_number(n, MAX_REACTION_BYTES),
+                on: true
+            })
         };
-        Some((0..MAX_REACTIONS).map(react).map(Operation::React).collect())
+        Some((0..MAX_REACTIONS).map(react).map(Request::React).collect())
     }
 
     fn retention(&mut self) -> Retention {
         match self.rng.random_range(0..8) {
-            0..3 if self.is_upgraded => Retention::UntilDelivered,
+            0..3 => Retention::UntilDelivered,
             3 => Retention::Ttl { ttl_ms: 4_000 },
             4 => Retention::Ttl { ttl_ms: MAX_TTL_MS },
             _ => Retention::Forever,
@@ -376,18 +360,25 @@ fn padded_number(number: usize, length: usize) -> CompactString {
 #[cfg(test)]
 mod tests {
     use rand::SeedableRng as _;
-    use roost_client::protocol::{Encoding, RequestRef};
+    use roost_client::protocol::Encoding;
 
     use super::*;
 
     /// The operations that members do not draw, and why.
-    const LEFT_OUT: [(Kind, &str); 3] = [
+    const LEFT_OUT: [(Kind, &str); 10] = [
         (Kind::Connect, "every session begins with it"),
         (Kind::Pull, "writers and members follow their queues"),
         (Kind::Ack, "listeners and members acknowledge what they got"),
+        (Kind::Search, "members search between these requests"),
+        (Kind::Append, "the streamer sends it"),
+        (Kind::Partial, "listeners send it"),
+        (Kind::Join, "the simulation covers it"),
+        (Kind::Report, "the simulation covers it"),
+        (Kind::Signal, "the simulation covers it"),
+        (Kind::Readers, "the simulation covers it"),
     ];
 
-    fn generated(is_upgraded: bool) -> Vec<Operation> {
+    fn generated() -> Vec<Request> {
         let (groups, messages) = (["g".into()], [("g".into(), 1)]);
         let mut generator = RequestGenerator {
             rng: &mut StdRng::seed_from_u64(1),
@@ -398,14 +389,13 @@ mod tests {
             sent: &messages,
             seen: &messages,
             threads: &messages,
-            is_upgraded,
         };
         (0..5_000).flat_map(|_| generator.next()).collect()
     }
 
     #[test]
     fn every_operation_of_the_protocol_is_issued_or_named_as_left_out() {
-        let generated = generated(true);
+        let generated = generated();
         for kind in Kind::ALL {
             let is_generated = generated.iter().any(|operation| operation.kind() == *kind);
             let is_left_out = LEFT_OUT.iter().any(|(left_out, _)| left_out == kind);
@@ -415,33 +405,18 @@ mod tests {
 
     #[test]
     fn requests_reach_the_limits_and_do_not_pass_them() {
-        let generated = generated(true);
+        let generated = generated();
         for operation in &generated {
             let (encoding, mut bytes) = (Encoding::MessagePack, "".into());
-            encoding.encode_request(RequestRef { id: 1, operation }, &mut bytes);
-            assert_eq!(encoding.decode_request(&bytes).unwrap().operation, *operation);
+            encoding.write_request(1, operation, false, &mut bytes);
+            assert_eq!(encoding.read_request(&bytes).unwrap().1, *operation);
         }
-        let has = |is: fn(&Post) -> bool| {
-            generated.iter().any(|operation| matches!(operation, Operation::Post(post) if is(post)))
+        let has = |is: fn(&SendMessage) -> bool| {
+            generated.iter().any(|operation| matches!(operation, Request::Send(post) if is(post)))
         };
-        assert!(has(|post| post.extras.mentions.len() == MAX_MENTIONS));
-        assert!(has(|post| post.extras.data.values().any(|it| it.len() + 1 == MAX_DATA_BYTES)));
-        assert!(has(|post| post.message.body.text().unwrap().len() == MAX_BODY_BYTES));
-        assert!(has(|post| post.message.ttl_ms == Some(MAX_TTL_MS)));
-    }
-
-    #[test]
-    fn older_releases_get_nothing_that_they_drop_or_fail_at() {
-        let names: Vec<_> =
-            generated(false).into_iter().flat_map(|it| crate::tried::names(&it.into())).collect();
-        for name in [
-            "send with data",
-            "send with mentions",
-            "send into a thread",
-            "retention until delivered",
-        ] {
-            assert!(!names.contains(&name), "{name}");
-        }
-        assert!(names.contains(&"react"));
+        assert!(has(|post| post.mentions.len() == MAX_MENTIONS));
+        assert!(has(|post| post.data.values().any(|it| it.len() + 1 == MAX_DATA_BYTES)));
+        assert!(has(|post| post.body.text().unwrap().len() == MAX_BODY_BYTES));
+        assert!(has(|post| post.ttl_ms == Some(MAX_TTL_MS)));
     }
 }

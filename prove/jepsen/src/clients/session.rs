@@ -5,11 +5,10 @@ use std::sync::Arc;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, Op};
-use roost_client::protocol::request::{Ack, History, Pull, SendMessage};
 use roost_client::protocol::{
-    AnyAnswer, AnyOperation, Item, OkBody, Operation, OperationKind, Target,
+    Ack, History, Item, Pull, Request, RequestKind, Response, SendMessage, Target, build,
 };
-use roost_client::{AddedCalls as _, ClientError, Connection, Pushes, Transport};
+use roost_client::{ClientError, Connection, Pushes, Requests as _, Transport};
 
 use super::{Shared, User, any_transport};
 use crate::tried;
@@ -89,7 +88,7 @@ impl Session {
                     applied: connected.applied,
                 };
                 self.shared.recorder.ok(ticket, answer);
-                self.shared.tried.record_outcome(OperationKind::Connect.as_str(), true);
+                self.shared.tried.record_outcome(RequestKind::Connect.as_str(), true);
                 self.observe_applied(connected.applied);
                 self.connection = Some(connection);
                 Some((ticket.call, connected.cursor, pushes))
@@ -112,27 +111,14 @@ impl Session {
     }
 
     /// Makes a call on the current connection and records it.
-    pub(crate) async fn call(&mut self, request: Operation) -> Result<OkBody, ClientError> {
-        match Box::pin(self.call_any(request.into())).await? {
-            AnyAnswer::Released(ok) => Ok(ok),
-            AnyAnswer::Added(_) => {
-                Err(ClientError::Protocol("a response to a different operation".into()))
-            }
-        }
-    }
-
-    /// Makes and records a call of any protocol version.
-    pub(crate) async fn call_any(
-        &mut self,
-        request: AnyOperation,
-    ) -> Result<AnyAnswer, ClientError> {
+    pub(crate) async fn call(&mut self, request: Request) -> Result<Response, ClientError> {
         let Some(connection) = self.connection.clone() else {
             return Err(ClientError::Invalid("no connection".into()));
         };
-        let op = Op::of_any(&self.user.name, &self.device, &request);
+        let op = Op::of(&self.user.name, &self.device, &request);
         let names = tried::names(&request);
         let ticket = self.shared.recorder.invoke(self.process, self.node, op);
-        let result = connection.call_any(request).await;
+        let result = Box::pin(connection.execute(request)).await;
         // These two errors mean that the request was never sent.
         if !matches!(result, Err(ClientError::Closed(_) | ClientError::Invalid(_))) {
             for name in names {
@@ -141,14 +127,12 @@ impl Session {
         }
         match &result {
             Ok(ok) => {
-                let answer = Answer::of_any(ok);
+                let answer = Answer::of(ok);
                 if let Answer::Hits { hits, .. } = &answer {
                     self.shared.tried.record_outcome(tried::FIND, !hits.is_empty());
                 }
                 self.shared.recorder.ok(ticket, answer);
-                if let AnyAnswer::Released(ok) = ok {
-                    self.observe_applied(ok.applied());
-                }
+                self.observe_applied(ok.applied());
             }
             Err(error) => {
                 self.shared.recorder.error(ticket, error);
@@ -169,14 +153,9 @@ impl Session {
         client_id: &str,
         body: &str,
     ) -> SendOutcome {
-        let request = SendMessage {
-            target,
-            client_id: client_id.into(),
-            body: body.into(),
-            content_type: None,
-            ttl_ms: None,
-        };
-        match self.call(Operation::Send(request)).await {
+        let request =
+            build!(SendMessage { target, client_id: client_id.into(), body: body.into() });
+        match self.call(Request::Send(request)).await {
             Ok(_) => SendOutcome::Stored,
             Err(error) if error.outcome_unknown() => SendOutcome::Unknown,
             Err(_) => SendOutcome::Failed,
@@ -186,29 +165,28 @@ impl Session {
     /// Reads a page of the queue.
     pub(crate) async fn pull(&mut self, after: u64, linearizable: bool) -> Option<Vec<Item>> {
         let applied = (!linearizable && self.rng.random_bool(0.8)).then_some(self.applied);
-        let request = Pull { after, limit: Some(PAGE), linearizable, applied };
-        match self.call(Operation::Pull(request)).await {
-            Ok(OkBody::Page(page)) => Some(page.items),
+        let request = build!(Pull { after, limit: Some(PAGE), linearizable, applied });
+        match self.call(Request::Pull(request)).await {
+            Ok(Response::QueuePage(page)) => Some(page.items),
             _ => None,
         }
     }
 
     /// Reads a conversation.
     pub(crate) async fn history(&mut self, conversation: &str, after: u64) {
-        let request = History {
+        let request = build!(History {
             conversation: conversation.into(),
-            before: None,
             after: Some(after),
             limit: Some(PAGE),
-            applied: Some(self.applied),
-        };
+            applied: Some(self.applied)
+        });
         // The result is recorded in the history.
-        let _ = self.call(Operation::History(request)).await;
+        let _ = self.call(Request::History(request)).await;
     }
 
     /// Acknowledges the queue.
     pub(crate) async fn ack(&mut self, seq: u64) {
         // The result is recorded in the history.
-        let _ = self.call(Operation::Ack(Ack { seq })).await;
+        let _ = self.call(Request::Ack(build!(Ack { seq }))).await;
     }
 }

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
-use roost_client::protocol::added::{AddedAnswer, Append};
-use roost_client::protocol::reply::Sent;
-use roost_client::protocol::request::{Edit, SendMessage};
-use roost_client::protocol::{AnyAnswer, AnyOperation, Body, OkBody, Operation, Target};
+use roost_client::protocol::{
+    Append, Body, Edit, Request, Response, SendMessage, Sent, Target, build,
+};
 use tokio::time::{Instant, sleep};
 
 use super::session::Session;
@@ -48,24 +47,23 @@ async fn stream_replies(mut session: Session) {
         let chunks = session.rng.random_range(2..=MAX_RECORDED_BODY / CHUNK_BYTES);
         let text: String =
             (0..chunks).map(|_| format!("{:04x}字 ", session.rng.random::<u16>())).collect();
-        let start = Operation::Send(SendMessage {
+        let start = Request::Send(build!(SendMessage {
             target: Target::User(READER.into()),
             client_id: format!("s{number}").into(),
-            body: Body::from(&text[..CHUNK_BYTES]).streaming(true),
-            content_type: None,
-            ttl_ms: None,
-        });
-        let Some(OkBody::Sent(sent)) = call_with_retries(&mut session, start).await else {
+            body: Body::from(&text[..CHUNK_BYTES]),
+            streaming: true
+        }));
+        let Some(Response::Sent(sent)) = call_with_retries(&mut session, start).await else {
             continue;
         };
         // The last chunk comes only with the whole text.
         append(&mut session, &sent, &text[..text.len() - CHUNK_BYTES]).await;
-        let final_edit = Operation::Edit(Edit {
+        let final_edit = Request::Edit(build!(Edit {
             conversation: sent.conversation,
             seq: sent.seq,
             client_id: format!("e{number}").into(),
-            body: text.into(),
-        });
+            body: Some(text.into())
+        }));
         if number % ABANDON_EVERY == 1 {
             abandoned.push(final_edit);
         } else {
@@ -96,8 +94,8 @@ async fn append(session: &mut Session, sent: &Sent, text: &str) {
         let mut chunk = Append::default();
         (chunk.conversation, chunk.seq) = (sent.conversation.clone(), sent.seq);
         (chunk.offset, chunk.body) = (offset as u64, body.to_owned());
-        match session.call_any(AnyOperation::Added(chunk.into())).await {
-            Ok(AnyAnswer::Added(AddedAnswer::Appended(appended))) => {
+        match session.call(chunk.into()).await {
+            Ok(Response::Appended(appended)) => {
                 offset = appended.offset as usize;
             }
             Err(_) if session.connection.is_none() => {}
@@ -107,7 +105,7 @@ async fn append(session: &mut Session, sent: &Sent, text: &str) {
 }
 
 /// Retries a request at any node until it succeeds or is refused, even after the workload stops.
-async fn call_with_retries(session: &mut Session, request: Operation) -> Option<OkBody> {
+async fn call_with_retries(session: &mut Session, request: Request) -> Option<Response> {
     let deadline = Instant::now() + RETRY_FOR;
     while Instant::now() < deadline {
         if session.connect_anywhere().await {

@@ -8,8 +8,10 @@ use std::time::Duration;
 
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
-use roost_client::protocol::request::{ChangeMembers, CreateConversation};
-use roost_client::protocol::{CompactString, ConversationKind, OkBody, Operation};
+use roost_client::protocol::{
+    AddMembers, CompactString, ConversationKind, CreateConversation, RemoveMembers, Request,
+    Response, build,
+};
 use tokio::time::{sleep, timeout};
 
 use super::session::Session;
@@ -45,14 +47,12 @@ pub(super) async fn run(shared: Arc<Shared>, host: User, number: u64, mut rng: S
             continue;
         }
         // Use a new group each time: a call with an unknown outcome would mask a later duplicate.
-        let request = Operation::CreateConversation(CreateConversation {
+        let request = Request::CreateConversation(build!(CreateConversation {
             kind: ConversationKind::Group,
             members: vec![VISITOR.into()],
-            name: None,
-            retention: None,
-            client_id: format!("t{number}-{groups}").into(),
-        });
-        if let Ok(OkBody::Created(created)) = sessions[0].call(request).await {
+            client_id: format!("t{number}-{groups}").into()
+        }));
+        if let Ok(Response::Created(created)) = sessions[0].call(request).await {
             groups += 1;
             toggle(&shared, &mut sessions, &created.conversation).await;
         }
@@ -62,8 +62,12 @@ pub(super) async fn run(shared: Arc<Shared>, host: User, number: u64, mut rng: S
 /// Keeps a call in flight whenever a fault is about to begin, until one stalls or fails.
 async fn toggle(shared: &Shared, [own, other]: &mut [Session; 2], group: &CompactString) {
     let change = |adds: bool| {
-        let request = ChangeMembers { conversation: group.clone(), members: vec![VISITOR.into()] };
-        if adds { Operation::AddMembers(request) } else { Operation::RemoveMembers(request) }
+        let (conversation, members) = (group.clone(), vec![VISITOR.into()]);
+        if adds {
+            Request::AddMembers(build!(AddMembers { conversation, members }))
+        } else {
+            Request::RemoveMembers(build!(RemoveMembers { conversation, members }))
+        }
     };
     let is_open =
         |it: &Session| it.connection.as_ref().is_some_and(|it| it.close_reason().is_none());

@@ -10,7 +10,7 @@ use anyhow::{Context as _, ensure};
 use rand::rngs::StdRng;
 use rand::{Rng as _, RngCore as _, SeedableRng as _};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
-use roost_storage::limits::MAX_PART_BYTES;
+use roost_storage::files::MAX_PART_BYTES;
 use roost_storage::parts::{FOLDER, PartName};
 use tokio::time::{Instant, sleep};
 

@@ -10,8 +10,7 @@ use anyhow::{Context as _, bail};
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, History, Op};
-use roost_client::protocol::reply::Page;
-use roost_client::protocol::{Item, ItemContent};
+use roost_client::protocol::{Item, ItemContent, QueuePage};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
@@ -31,7 +30,7 @@ const DOWNTIME: Duration = Duration::from_millis(1_500);
 const READER: u64 = 21_000;
 
 /// A queue's pages, each with the sequence after which it was asked for.
-type Pages = Vec<(u64, Page)>;
+type Pages = Vec<(u64, QueuePage)>;
 
 /// A completed backup.
 pub(crate) struct CompletedBackup {
@@ -173,7 +172,7 @@ impl Cluster {
             let answer = self.http.get(url).bearer_auth(token).send().await;
             match answer.and_then(reqwest::Response::error_for_status) {
                 Ok(answer) => {
-                    let page: Page = answer.json().await?;
+                    let page: QueuePage = answer.json().await?;
                     let next = page.items.last().map(|item| item.seq).filter(|_| page.more);
                     pages.push((after, page));
                     let Some(next) = next else { return Ok(pages) };
@@ -203,7 +202,7 @@ fn record_restored_queue(recorder: &Recorder, user: &str, pages: Pages) {
     let mut all = pages.iter().flat_map(|(_, page)| &page.items);
     let newest = all.rfind(|item| matches!(item.content, ItemContent::Message { .. }));
     let newest = newest.map_or(0, |item| item.seq);
-    for (after, Page { mut items, head, tail, .. }) in pages {
+    for (after, QueuePage { mut items, head, tail, .. }) in pages {
         items.retain(|item| item.seq <= newest);
         if !items.is_empty() {
             let user = user.to_owned();

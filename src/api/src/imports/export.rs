@@ -1,6 +1,6 @@
 //! Query and page types for exporting a conversation.
 
-use roost_protocol::current::Attachment;
+use roost_protocol::Attachment;
 use roost_protocol::schema::PageLimit;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -10,7 +10,6 @@ use super::{ImportDescription, ImportMember, ImportMessage, ImportSource, is_def
 /// Where an export continues.
 #[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct ExportQuery {
     /// The last message of the previous page.
     pub after: Option<u64>,
@@ -25,7 +24,6 @@ pub struct ExportQuery {
 
 /// A page of a conversation's export: first all messages, then all members.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ExportPage {
     pub source: ImportSource,
     pub description: ImportDescription,
@@ -42,7 +40,6 @@ pub struct ExportPage {
 
 /// A message in an export.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ExportedMessage {
     pub seq: u64,
     /// Its fields, without `files`.
@@ -57,7 +54,6 @@ pub struct ExportedMessage {
 
 /// A file in an export.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ExportedFile {
     pub file: Attachment,
     #[serde(default, skip_serializing_if = "is_default")]

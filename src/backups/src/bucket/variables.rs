@@ -65,7 +65,6 @@ pub(super) fn split_name(host: &str) -> anyhow::Result<(String, &str)> {
 }
 
 /// Refuses two addresses that name different buckets, and would reach the same one.
-#[doc(hidden)]
 pub fn check_distinct(new: &str, used: &str) -> anyhow::Result<()> {
     let [Some(new), Some(used)] =
         [new, used].map(|url| Address::parse(url.split_once("://")?.1).ok())
@@ -84,7 +83,6 @@ pub fn check_distinct(new: &str, used: &str) -> anyhow::Result<()> {
 }
 
 /// A warning about a variable that other programs read, and Roost does not.
-#[doc(hidden)]
 pub fn ignored_variable() -> Option<&'static str> {
     let why = "AWS_PROFILE is ignored; set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT instead";
     std::env::var_os("AWS_PROFILE").filter(|it| !it.is_empty()).map(|_| why)

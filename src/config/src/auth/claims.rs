@@ -25,7 +25,6 @@ pub enum Rights {
 /// How a person has signed in at the chat page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum SignInMethod {
     /// At an identity provider, or from a device that did. The token cannot be renewed.
     Provider,

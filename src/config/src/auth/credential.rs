@@ -41,7 +41,6 @@ fn first_word(hash: Sha256) -> u64 {
 /// encoding must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "(u64, u64)", into = "(u64, u64)")]
-#[non_exhaustive]
 pub struct Issuer {
     /// See [`Self::hash_name`].
     pub name_hash: u64,

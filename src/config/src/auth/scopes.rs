@@ -11,7 +11,6 @@ use super::AuthError;
 /// A group of backend operations that a token can be limited to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Scope {
     /// Issue tokens for any user
     Tokens,

@@ -11,7 +11,7 @@ use roost_api::conversations::{
     RETENTION_PATH, ROLE_PATH, SendRequest,
 };
 use roost_config::auth::Scope;
-use roost_protocol::current::{Created, Done, Sent};
+use roost_protocol::{Created, Done, Sent};
 use roost_service::Backend;
 
 use super::ApiError;

@@ -10,8 +10,7 @@ use roost_api::search::{
     SearchStatus,
 };
 use roost_config::auth::Scope;
-use roost_protocol::ErrorCode;
-use roost_protocol::current::SearchPage;
+use roost_protocol::{ErrorCode, SearchPage};
 use roost_service::{Admin, Backend};
 
 use super::ApiError;

@@ -11,7 +11,7 @@ use roost_api::users::{
     REQUESTS_PATH, RequestQuery, USER_CONVERSATIONS_PATH, UserRequest, UserResponse,
 };
 use roost_config::auth::Scope;
-use roost_protocol::current::Done;
+use roost_protocol::Done;
 use roost_service::Backend;
 use roost_service::requests::access;
 use roost_service::requests::backend::decode;

@@ -41,7 +41,6 @@ impl LocalEdge {
     ///
     /// # Errors
     /// The HTTP API's error for that token.
-    #[doc(hidden)]
     pub async fn backend(&self, token: &str) -> Result<(&Arc<Service>, Backend), ErrorBody> {
         let caller = self.context.authenticate(token, Backend::RIGHTS).await?;
         Ok((&self.context, Backend::of(caller)?))

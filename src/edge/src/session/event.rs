@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use roost_cluster::{Committed, SubmitError};
-use roost_protocol::current::{Connect, Push, Request, RequestKind, Response};
-use roost_protocol::{CloseCode, ErrorBody, ErrorCode};
+use roost_protocol::{
+    CloseCode, Connect, ErrorBody, ErrorCode, Push, Request, RequestKind, Response,
+};
 use roost_service::devices::admit::Admission;
 use roost_service::queues::PushPage;
 use roost_service::queues::encoded::EncodedPage;

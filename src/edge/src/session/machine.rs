@@ -20,9 +20,11 @@ use backlog::Backlog;
 use bytes::Bytes;
 use hold::Hold;
 use roost_cluster::{Committed, SubmitError};
-use roost_protocol::current::{Closing, Effect, Frame, Pong, Push, Request, RequestKind, Response};
 use roost_protocol::limits::MAX_IN_FLIGHT;
-use roost_protocol::{CloseCode, DecodeError, ErrorBody, ErrorCode, Framing, build};
+use roost_protocol::{
+    CloseCode, Closing, DecodeError, Effect, ErrorBody, ErrorCode, Frame, Framing, Pong, Push,
+    Request, RequestKind, Response, build,
+};
 use roost_service::devices::admit::Admission;
 use roost_service::devices::resume::Numbers;
 use roost_service::errors::error;

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use roost_cluster::{Committed, SubmitError};
-use roost_protocol::current::{
-    Connected, Device, DeviceKind, Item, ItemContent, Limits, Push, Request, RequestKind, Response,
-    SendMessage, Target, TypingPush,
-};
 use roost_protocol::limits::MAX_IN_FLIGHT;
-use roost_protocol::{CloseCode, Encoding, ErrorBody, ErrorCode, Framing, build};
+use roost_protocol::{
+    CloseCode, Connected, Device, DeviceKind, Encoding, ErrorBody, ErrorCode, Framing, Item,
+    ItemContent, Limits, Push, Request, RequestKind, Response, SendMessage, Target, TypingPush,
+    build,
+};
 use roost_service::devices::admit::Admission;
 use roost_service::devices::resume::Numbers;
 use roost_service::queues::PushPage;
@@ -364,7 +364,7 @@ fn a_client_that_does_not_read_is_neither_pushed_to_nor_read_for() {
     let mut s = Script::connected(1_000, 0, 900);
     let page = |seqs: std::ops::RangeInclusive<u64>| {
         let message = |seq| {
-            build!(roost_protocol::current::Message {
+            build!(roost_protocol::Message {
                 seq,
                 sender: "bob".into(),
                 at_ms: 1,
@@ -477,6 +477,6 @@ fn answers_that_come_after_the_end_are_dropped() {
     s.client(&send(2, "a"));
     s.step(Event::End(CloseCode::Replaced));
     assert!(s.committed(2, RequestKind::Send, sent(1)).is_empty());
-    let result = Ok(Response::Pong(build!(roost_protocol::current::Pong { server_time_ms: 1 })));
+    let result = Ok(Response::Pong(build!(roost_protocol::Pong { server_time_ms: 1 })));
     assert!(s.step(Event::Answered { id: 3, operation: RequestKind::Pull, result }).is_empty());
 }

@@ -5,7 +5,7 @@ use roost_api::Warning;
 use roost_api::backups::{BackupHealth, BackupState};
 use roost_backups::{Outcome, Record, Schedule, schedule_key};
 use roost_cluster::jobs::{self};
-use roost_storage::feed::PAUSED_BY_RESTORE;
+use roost_storage::webhooks::PAUSED_BY_RESTORE;
 
 use super::Service;
 use super::backlog::Lane;

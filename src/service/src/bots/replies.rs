@@ -5,11 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use roost_protocol::current::{Request, SendMessage};
-use roost_protocol::{DecodeError, Encoding};
-use roost_storage::feed::FullAnswer;
-use roost_storage::limits::MAX_ANSWERS;
-use roost_storage::model::Files;
+use roost_protocol::{DecodeError, Encoding, Request, SendMessage};
+use roost_storage::bots::{FullAnswer, MAX_ANSWERS};
+use roost_storage::files::Files;
 use roost_storage::version;
 use serde_json::value::{RawValue, to_raw_value};
 

@@ -2,10 +2,10 @@
 
 use roost_api::conversations::{ChangeRequest, ConversationDetails, CreateRequest, Membership};
 use roost_api::{Deleted, Freshness};
-use roost_protocol::current::{
+use roost_protocol::{
     ChangeConversation, ConversationKind, ConversationVersion, CreateConversation, Created,
+    ErrorBody, ErrorCode, build,
 };
-use roost_protocol::{ErrorBody, ErrorCode, build};
 use roost_storage::command::Command;
 
 use super::{conversation_kind_out, terms_out};
@@ -93,7 +93,7 @@ impl Service {
                 role: role_out(member.role),
                 joined_at_ms: member.joined_at_ms,
             });
-            Ok(Some(build!(ConversationDetails {
+            Ok(Some(ConversationDetails {
                 label: view.shared_label(&id)?,
                 labels: labels.into_iter().map(|(user, label)| (user.into(), label)).collect(),
                 kind: conversation_kind_out(record.kind),
@@ -113,7 +113,7 @@ impl Service {
                 banned: view.banned(&id)?.into_iter().map(Into::into).collect(),
                 id: id.into(),
                 applied,
-            })))
+            }))
         });
         found.await?.ok_or_else(|| error(ErrorCode::NotFound, "conversation not found"))
     }

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use roost_protocol::ErrorBody;
-use roost_protocol::current::{ChangeConversation, CreateConversation, Pin};
 use roost_protocol::limits::{
     MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_USERS_PER_REQUEST,
 };
-use roost_storage::command::{Command, Creation, Details};
-use roost_storage::conversations::ConversationUpdate;
+use roost_protocol::{ChangeConversation, CreateConversation, ErrorBody, Pin};
+use roost_storage::command::Command;
+use roost_storage::conversations::{ConversationUpdate, Creation, Details};
 use roost_storage::governance::Governance;
 use serde_json::{Value, json};
 

@@ -3,19 +3,20 @@
 use std::cmp::Reverse;
 
 use roost_api::users::ListQuery;
-use roost_protocol::current::{
-    self as protocol, Arrange, ConversationOrder, ConversationShown, Conversations,
-    ConversationsPage, Label, OneConversation,
-};
+use roost_protocol as protocol;
 use roost_protocol::limits::{MAX_ID_BYTES, MAX_LABEL_BYTES, MAX_PLACE_BYTES};
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{CompactString, ErrorBody, ErrorCode, build, format_compact};
+use roost_protocol::{
+    Arrange, CompactString, ConversationOrder, ConversationShown, Conversations, ConversationsPage,
+    ErrorBody, ErrorCode, Label, OneConversation, build, format_compact,
+};
 use roost_storage::Fault;
 use roost_storage::command::Command;
+use roost_storage::conversations::{Activity, ConversationSummary};
 use roost_storage::governance::{Controls, Permission};
-use roost_storage::model::{self, ConversationId, UserId};
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::notifications::PreferencesUpdate;
-use roost_storage::store::{Activity, ConversationSummary, View};
+use roost_storage::store::View;
 
 use super::{conversation_kind_out, terms_out};
 use crate::convert::{conversation_id, user_id};
@@ -178,7 +179,7 @@ fn conversations_page(
     mut after: Cursor,
     limit: usize,
     times: bool,
-) -> Result<(Vec<roost_protocol::current::ConversationSummary>, Option<CompactString>), Fault> {
+) -> Result<(Vec<protocol::ConversationSummary>, Option<CompactString>), Fault> {
     let now_ms = shown_ms(view, clock_ms);
     let mut space = PageSpace(MAX_PAGE_BYTES);
     let mut found = Vec::new();
@@ -227,7 +228,7 @@ fn summary_for_member(
     now_ms: u64,
     times: bool,
     position: Option<&Activity>,
-) -> Result<roost_protocol::current::ConversationSummary, Fault> {
+) -> Result<protocol::ConversationSummary, Fault> {
     if let Some(last) = &mut summary.last {
         view.count_replies(&summary.id, last, now_ms)?;
     }
@@ -243,7 +244,9 @@ fn summary_for_member(
         controls.set(permission, None);
     }
     let mut terms = terms_out(summary.record.terms, &controls);
-    terms.join.take_if(|_| summary.record.kind == model::ConversationKind::Direct);
+    terms
+        .join
+        .take_if(|_| summary.record.kind == roost_storage::conversations::ConversationKind::Direct);
     let stale_at_ms = if times { view.stale_at_ms(user, &summary, now_ms)? } else { None };
     let active_at_ms = match position {
         _ if !times => None,
@@ -282,14 +285,17 @@ pub(crate) fn summary_out(summary: ConversationSummary) -> protocol::Conversatio
         data: summary.card.data,
         version: summary.card.version,
         pins: summary.card.pinned,
-        terms: terms_out(model::Terms { is_open: None, ..record.terms }, &Controls::default()),
+        terms: terms_out(
+            roost_storage::conversations::Terms { is_open: None, ..record.terms },
+            &Controls::default()
+        ),
         muted_until_ms: summary.muted_until_ms,
         pinned: preferences.is_pinned,
         hidden: preferences.is_hidden(record.tail),
         marked_unread: preferences.is_marked_unread(summary.read),
         new_ttl_ms: record.new_ttl_ms,
         cleared_to: preferences.cleared_to,
-        retention: (record.retention != model::Retention::Forever)
+        retention: (record.retention != roost_storage::retention::Retention::Forever)
             .then(|| retention_out(record.retention)),
     })
 }

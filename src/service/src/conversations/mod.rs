@@ -6,39 +6,50 @@ pub(crate) mod admin;
 
 use std::collections::BTreeMap;
 
-use roost_protocol::{CompactString, ErrorBody, build, current as protocol};
+use roost_protocol::{self as protocol, CompactString, ErrorBody, build};
 use roost_storage::governance::{Allowed, Controls, Governance, Permission};
-use roost_storage::model;
 
 use crate::convert::user_id;
 use crate::errors::field;
 
 /// A conversation's kind, for the store.
-pub(crate) fn conversation_kind(kind: protocol::ConversationKind) -> model::ConversationKind {
+pub(crate) fn conversation_kind(
+    kind: protocol::ConversationKind,
+) -> roost_storage::conversations::ConversationKind {
     match kind {
-        protocol::ConversationKind::Direct => model::ConversationKind::Direct,
-        protocol::ConversationKind::Group => model::ConversationKind::Group,
-        protocol::ConversationKind::Channel => model::ConversationKind::Channel,
+        protocol::ConversationKind::Direct => {
+            roost_storage::conversations::ConversationKind::Direct
+        }
+        protocol::ConversationKind::Group => roost_storage::conversations::ConversationKind::Group,
+        protocol::ConversationKind::Channel => {
+            roost_storage::conversations::ConversationKind::Channel
+        }
     }
 }
 
 /// A conversation's kind, for clients.
-pub(crate) fn conversation_kind_out(kind: model::ConversationKind) -> protocol::ConversationKind {
+pub(crate) fn conversation_kind_out(
+    kind: roost_storage::conversations::ConversationKind,
+) -> protocol::ConversationKind {
     match kind {
-        model::ConversationKind::Direct => protocol::ConversationKind::Direct,
-        model::ConversationKind::Group => protocol::ConversationKind::Group,
-        model::ConversationKind::Channel => protocol::ConversationKind::Channel,
+        roost_storage::conversations::ConversationKind::Direct => {
+            protocol::ConversationKind::Direct
+        }
+        roost_storage::conversations::ConversationKind::Group => protocol::ConversationKind::Group,
+        roost_storage::conversations::ConversationKind::Channel => {
+            protocol::ConversationKind::Channel
+        }
     }
 }
 
 /// A conversation's permissions, for the store.
-pub(crate) fn terms(terms: protocol::Terms) -> model::Terms {
+pub(crate) fn terms(terms: protocol::Terms) -> roost_storage::conversations::Terms {
     let who = |who| match who {
-        protocol::Who::Members => model::Who::Members,
-        protocol::Who::Admins => model::Who::Admins,
+        protocol::Who::Members => roost_storage::conversations::Who::Members,
+        protocol::Who::Admins => roost_storage::conversations::Who::Admins,
     };
     let protocol::Terms { write, add, change, history, join, .. } = terms;
-    model::Terms {
+    roost_storage::conversations::Terms {
         write: write.map(who),
         add: add.map(who),
         change: change.map(who),
@@ -58,7 +69,8 @@ pub(crate) fn governance(
     label: Option<&str>,
     labels: &BTreeMap<CompactString, CompactString>,
 ) -> Result<Governance, ErrorBody> {
-    let mut controls = build!(Controls { slow_ms: terms.slow_ms, managed: terms.managed });
+    let mut controls = Controls::default();
+    (controls.slow_ms, controls.managed) = (terms.slow_ms, terms.managed);
     let basic = terms_out(self::terms(terms), &Controls::default());
     for (stored, named) in permissions() {
         let who = terms.who(named).filter(|who| Some(*who) != basic.who(named));
@@ -73,16 +85,19 @@ pub(crate) fn governance(
     }
     let labels = labels.iter().map(|(user, label)| Ok((user_id(user)?, label.clone())));
     let labels = field("labels", labels.collect())?;
-    Ok(build!(Governance { controls, label: label.map(Into::into), labels }))
+    Ok(Governance { controls, label: label.map(Into::into), labels })
 }
 
 /// A conversation's permissions, for clients.
-pub(crate) fn terms_out(terms: model::Terms, controls: &Controls) -> protocol::Terms {
+pub(crate) fn terms_out(
+    terms: roost_storage::conversations::Terms,
+    controls: &Controls,
+) -> protocol::Terms {
     let who = |who| match who {
-        model::Who::Members => protocol::Who::Members,
-        model::Who::Admins => protocol::Who::Admins,
+        roost_storage::conversations::Who::Members => protocol::Who::Members,
+        roost_storage::conversations::Who::Admins => protocol::Who::Admins,
     };
-    let model::Terms { write, add, change, hides_past, is_open } = terms;
+    let roost_storage::conversations::Terms { write, add, change, hides_past, is_open } = terms;
     let past = |hides| if hides { protocol::Past::Joined } else { protocol::Past::All };
     let mut terms = build!(protocol::Terms {
         slow_ms: controls.slow_ms,

@@ -61,7 +61,6 @@ impl Service {
     }
 
     /// Removes the device that a logout key names. `deleted` is false if it was already gone.
-    #[doc(hidden)]
     pub async fn logout(&self, key: &str) -> Result<Deleted, ErrorBody> {
         self.read_barrier().await?;
         let signer: Option<SigningKey> = settings::read(self, key_setting()).await?;

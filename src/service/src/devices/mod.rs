@@ -8,27 +8,30 @@ pub mod turns;
 mod admin;
 mod logout;
 
-use roost_protocol::current as protocol;
-use roost_storage::model;
+use roost_protocol as protocol;
 
 pub(crate) use self::logout::key_setting as logout_key_setting;
 
 /// A device's kind, for the store.
-pub(crate) fn device_kind(kind: protocol::DeviceKind) -> model::DeviceKind {
+pub(crate) fn device_kind(kind: protocol::DeviceKind) -> roost_storage::devices::DeviceKind {
     match kind {
-        protocol::DeviceKind::App => model::DeviceKind::App,
-        protocol::DeviceKind::Web => model::DeviceKind::Web,
-        protocol::DeviceKind::OfficialAccount => model::DeviceKind::OfficialAccount,
-        protocol::DeviceKind::MiniProgram => model::DeviceKind::MiniProgram,
+        protocol::DeviceKind::App => roost_storage::devices::DeviceKind::App,
+        protocol::DeviceKind::Web => roost_storage::devices::DeviceKind::Web,
+        protocol::DeviceKind::OfficialAccount => {
+            roost_storage::devices::DeviceKind::OfficialAccount
+        }
+        protocol::DeviceKind::MiniProgram => roost_storage::devices::DeviceKind::MiniProgram,
     }
 }
 
 /// A device's kind, for clients.
-pub(crate) fn device_kind_out(kind: model::DeviceKind) -> protocol::DeviceKind {
+pub(crate) fn device_kind_out(kind: roost_storage::devices::DeviceKind) -> protocol::DeviceKind {
     match kind {
-        model::DeviceKind::App => protocol::DeviceKind::App,
-        model::DeviceKind::Web => protocol::DeviceKind::Web,
-        model::DeviceKind::OfficialAccount => protocol::DeviceKind::OfficialAccount,
-        model::DeviceKind::MiniProgram => protocol::DeviceKind::MiniProgram,
+        roost_storage::devices::DeviceKind::App => protocol::DeviceKind::App,
+        roost_storage::devices::DeviceKind::Web => protocol::DeviceKind::Web,
+        roost_storage::devices::DeviceKind::OfficialAccount => {
+            protocol::DeviceKind::OfficialAccount
+        }
+        roost_storage::devices::DeviceKind::MiniProgram => protocol::DeviceKind::MiniProgram,
     }
 }

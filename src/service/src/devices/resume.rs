@@ -7,8 +7,8 @@
 //! So its queue is *renumbered*: from the device's cursor on, it sees each sequence one [`RENUMBER_OFFSET`] higher. Any node can
 //! derive the offset from the client's next `after`.
 
-use roost_protocol::current::{Item, Request, Response};
-use roost_storage::store::QueueBounds;
+use roost_protocol::{Item, Request, Response};
+use roost_storage::queues::QueueBounds;
 
 /// The offset that renumbering adds: larger than any queue, and easy to spot in decimal.
 const RENUMBER_OFFSET: u64 = 1_000_000_000_000;

@@ -9,9 +9,10 @@ use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use roost_api::files::FilePlace;
 use roost_cluster::Cluster;
 use roost_config::auth::Rights;
-use roost_protocol::{ErrorBody, current as protocol};
+use roost_protocol::{self as protocol, ErrorBody};
 use roost_storage::Fault;
-use roost_storage::model::{FileId, FileRecord, Holder, Part, UserId};
+use roost_storage::files::{FileId, FileRecord, Holder, Part};
+use roost_storage::model::UserId;
 
 use roost_storage::store::View;
 use serde::{Deserialize, Serialize};
@@ -159,7 +160,6 @@ impl Download {
     }
 
     /// Sets [`Self::beginning`], unless that would take a request to the bucket which is not allowed. Returns whether it has.
-    #[doc(hidden)]
     pub async fn read_beginning(&mut self, may_ask_bucket: bool) -> Result<bool, ErrorBody> {
         let Some(&first) = self.parts.first() else { return Ok(true) };
         if !self.is_moved {

@@ -12,8 +12,9 @@ mod urls;
 
 use roost_cluster::{FileError, SubmitError};
 use roost_config::auth::Rights;
-use roost_protocol::{CompactString, ErrorBody, ErrorCode, current as protocol};
-use roost_storage::model::{Attachment, FileId, FileRef, Files, Holder, UserId};
+use roost_protocol::{self as protocol, CompactString, ErrorBody, ErrorCode};
+use roost_storage::files::{Attachment, FileId, FileRef, Files, Holder};
+use roost_storage::model::UserId;
 
 use crate::Authenticated;
 use crate::convert::{conversation_id, user_id};

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use roost_storage::model::{FileId, UserId};
+use quick_cache::sync::Cache;
+use roost_storage::files::FileId;
+use roost_storage::model::UserId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -48,7 +50,7 @@ struct Shared {
     prefetch_permits: Arc<Semaphore>,
     /// By transfer: the part's number, its bytes, and when they were last used.
     buffers: Mutex<HashMap<u64, (u64, Bytes, Instant)>>,
-    prefixes: Mutex<HashMap<FileId, Bytes>>,
+    prefixes: Cache<FileId, Bytes>,
     next_id: AtomicU64,
 }
 
@@ -69,7 +71,8 @@ impl Default for Slots {
     fn default() -> Self {
         let (node, prefetch_permits) =
             (Permits::new(MAX_TRANSFERS, MAX_PART_READS), Semaphore::new(PARTS_AHEAD).into());
-        let (users, buffers, prefixes, next_id) = Default::default();
+        let (users, buffers, next_id) = Default::default();
+        let prefixes = Cache::new(MAX_CACHED_PREFIXES);
         Self(Arc::new(Shared { node, users, prefetch_permits, buffers, prefixes, next_id }))
     }
 }
@@ -143,15 +146,11 @@ impl Slot {
     }
 
     pub(super) fn cached_prefix(&self, file: FileId) -> Option<Bytes> {
-        self.shared.prefixes.lock().get(&file).cloned()
+        self.shared.prefixes.get(&file)
     }
 
     pub(super) fn cache_prefix(&self, file: FileId, bytes: Bytes) {
-        let mut cached = self.shared.prefixes.lock();
-        if cached.len() >= MAX_CACHED_PREFIXES {
-            cached.clear();
-        }
-        cached.insert(file, bytes);
+        self.shared.prefixes.insert(file, bytes);
     }
 }
 

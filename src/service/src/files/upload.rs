@@ -8,11 +8,14 @@ use futures_util::stream::{BoxStream, StreamExt as _};
 use roost_api::files::NewFile;
 use roost_cluster::{FileError, FileWriter, SubmitError};
 use roost_config::auth::Rights;
-use roost_protocol::{ErrorBody, ErrorCode, current as protocol};
+use roost_protocol::{self as protocol, ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Rejection, Reply};
-use roost_storage::files::{FileCommand, MAX_UPLOAD_METADATA_BYTES};
-use roost_storage::limits::{MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_PART_BYTES};
-use roost_storage::model::{Attachment, FileId, FileRecord, Keeping, Upload, UserId};
+use roost_storage::files::{
+    Attachment, FileCommand, FileId, FileRecord, Keeping, MAX_FILE_NAME_BYTES, MAX_PART_BYTES,
+    MAX_UPLOAD_METADATA_BYTES, Upload,
+};
+use roost_storage::messages::MAX_CONTENT_TYPE_BYTES;
+use roost_storage::model::UserId;
 use roost_storage::version;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -33,7 +36,6 @@ type Body<'a> = BoxStream<'a, Result<Bytes, ErrorBody>>;
 
 /// An upload's progress.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct UploadState {
     /// The file.
     pub file: protocol::Attachment,

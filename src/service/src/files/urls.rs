@@ -103,10 +103,10 @@ impl Service {
             };
             format!("/v1/files/{id}/signed?grant={grant}")
         };
-        let mut urls = FileUrls::default();
-        urls.urls =
-            readable.into_iter().map(|download_request| download_request.map(sign)).collect();
-        urls.valid_ms = FILE_URL_MS;
+        let urls = FileUrls {
+            urls: readable.into_iter().map(|download_request| download_request.map(sign)).collect(),
+            valid_ms: FILE_URL_MS,
+        };
         Ok(urls)
     }
 

@@ -1,9 +1,10 @@
 //! Builds the JSON payload for the moderation filter, with everything in a write that other users will see.
 
 use roost_api::filter::FilterKind as Kind;
-use roost_protocol::ErrorBody;
-use roost_protocol::current::{Attachment, FileRef};
-use roost_storage::model::{ConversationId, Files, Message, UserId};
+use roost_protocol::{Attachment, ErrorBody, FileRef};
+use roost_storage::files::Files;
+use roost_storage::messages::Message;
+use roost_storage::model::{ConversationId, UserId};
 use serde_json::{Value, json};
 
 use crate::Service;

@@ -7,7 +7,7 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use roost_protocol::current::Push;
+use roost_protocol::Push;
 use roost_storage::model::UserId;
 
 /// Maximum pending pushes per session. Updates about watched users get two more slots per user.
@@ -136,9 +136,7 @@ impl Mailbox {
 
 #[cfg(test)]
 mod tests {
-    use roost_protocol::build;
-    use roost_protocol::current::Push;
-    use roost_protocol::current::TypingPush;
+    use roost_protocol::{Push, TypingPush, build};
 
     use super::*;
 

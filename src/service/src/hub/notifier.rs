@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
-use roost_protocol::CloseCode;
-use roost_protocol::current::Push;
+use roost_protocol::{CloseCode, Push};
 
 use super::mailbox::Mailbox;
 

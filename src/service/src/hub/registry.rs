@@ -20,7 +20,9 @@ use roost_cluster::{
 use roost_search::Index;
 use roost_storage::Fault;
 use roost_storage::command::Effect;
-use roost_storage::model::{ConversationId, DeviceId, DeviceKind, Members, UserId};
+use roost_storage::devices::DeviceKind;
+use roost_storage::members::Members;
+use roost_storage::model::{ConversationId, DeviceId, UserId};
 use roost_storage::planted::{self, Bug};
 use roost_storage::store::{MetadataKey, View};
 use tokio::sync::watch;
@@ -124,7 +126,6 @@ impl Hub {
     }
 
     /// Names the folder with the corrupt files that repairs replaced, which each erasure deletes.
-    #[doc(hidden)]
     pub fn set_quarantine(&self, folder: PathBuf) {
         self.quarantine.get_or_init(|| folder);
     }

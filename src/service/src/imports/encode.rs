@@ -4,15 +4,16 @@ use roost_api::imports::{
     ImportDescription, ImportMember, ImportMessage, ImportPart, ImportRelation, ImportSource,
     ImportUser, MAX_IMPORT_ENTRIES,
 };
-use roost_protocol::current::{ConversationKind, FileRef, Profile};
 use roost_protocol::limits::{MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
-use roost_protocol::{ErrorBody, build};
+use roost_protocol::{ConversationKind, ErrorBody, FileRef, Profile};
+use roost_storage::files::FileId;
 use roost_storage::governance::Governance;
 use roost_storage::imports::{
     Description, Details, FormerMember, Import, ImportedMember, ImportedMessage, ImportedRelation,
     Position, Restriction, Source, Step,
 };
-use roost_storage::model::{Extras, FileId, Progress, UserId};
+use roost_storage::messages::{Extras, Progress};
+use roost_storage::model::UserId;
 
 use crate::conversations::{governance, terms};
 use crate::convert::{client_id, device_id, user_id};
@@ -140,7 +141,7 @@ pub(super) fn part(
             .map(|(n, _)| part.after.saturating_add(n))
             .collect();
         let messages = field("messages", part.messages.into_iter().map(message).collect())?;
-        push_step(at, Step::Messages { messages, hash }, build!(Details { stopped }));
+        push_step(at, Step::Messages { messages, hash }, Details { stopped, ..Default::default() });
         at = Position::new(part.after.saturating_add(count), hash);
     }
     let (is_last, has_members, mut details) =
@@ -212,7 +213,7 @@ fn message(it: ImportMessage) -> Result<ImportedMessage, ErrorBody> {
 }
 
 fn description(it: ImportDescription) -> Result<Description, ErrorBody> {
-    Ok(build!(Description {
+    Ok(Description {
         created_at_ms: it.created_at_ms,
         name: it.name,
         picture: it.picture.map(Into::into),
@@ -221,7 +222,7 @@ fn description(it: ImportDescription) -> Result<Description, ErrorBody> {
         retention: retention::retention(it.retention)?,
         pinned: it.pins,
         banned: users("banned", &it.banned)?,
-    }))
+    })
 }
 
 fn member(it: ImportMember) -> Result<ImportedMember, ErrorBody> {

@@ -7,13 +7,15 @@ use roost_api::imports::{
     ImportMessage, ImportReaction, ImportSource,
 };
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::conversations::{ConversationKind, ConversationRecord};
+use roost_storage::files::FileId;
 use roost_storage::imports::Stage;
 use roost_storage::limits::{MAX_ID_BYTES, MAX_PAGE};
-use roost_storage::model::{
-    ConversationId, ConversationKind, ConversationRecord, FileId, Message, Role, UserId,
-};
-use roost_storage::store::{HistoryRange, View};
+use roost_storage::members::Role;
+use roost_storage::messages::{HistoryRange, Message};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::store::View;
 use roost_storage::{Fault, codec};
 
 use crate::conversations::{conversation_kind_out, terms_out};
@@ -82,10 +84,10 @@ impl Export<'_, '_> {
             users.extend(view.members(id)?.keys().cycle().take(2).map(UserId::to_string));
         }
         let key = view.key_of(id)?.map(Into::into);
-        Ok(build!(ExportPage {
-            source: build!(ImportSource { kind: conversation_kind_out(record.kind), key, users }),
+        Ok(ExportPage {
+            source: ImportSource { kind: conversation_kind_out(record.kind), key, users },
             picture: picture(view, details.picture.as_deref())?,
-            description: build!(ImportDescription {
+            description: ImportDescription {
                 created_at_ms: record.created_at_ms,
                 name: record.name.clone().filter(|name| !name.is_empty()),
                 picture: details.picture.map(Into::into),
@@ -95,9 +97,10 @@ impl Export<'_, '_> {
                 retention: retention_out(record.retention),
                 pins: details.pinned,
                 banned: view.banned(id)?.iter().map(UserId::to_string).collect(),
-            }),
+            },
             held: view.import(id)?.is_some_and(|import| import.stage == Stage::Held),
-        }))
+            ..Default::default()
+        })
     }
 
     /// Appends a page of messages to `out`. Returns whether more may follow.
@@ -137,7 +140,7 @@ impl Export<'_, '_> {
         let it = message_out(stored);
         let kept_until_ms =
             self.record.retention.ttl_ms().map(|ttl_ms| it.at_ms.saturating_add(ttl_ms));
-        let message = build!(ImportMessage {
+        let message = ImportMessage {
             sender: it.sender.into(),
             client_id: it.client_id.into(),
             at_ms: it.at_ms,
@@ -156,14 +159,16 @@ impl Export<'_, '_> {
             reactions,
             interrupted: it.interrupted || it.streaming,
             is_final,
-        });
-        Ok(build!(ExportedMessage { seq: it.seq, message, files, has_removed_files }))
+            ..Default::default()
+        };
+        Ok(ExportedMessage { seq: it.seq, message, files, has_removed_files })
     }
 
     fn reactions(&self, message: &Message) -> Result<Vec<ImportReaction>, Fault> {
         let texts = message.more.iter().flat_map(|more| &more.reactions);
-        let mut all: Vec<_> =
-            texts.map(|it| build!(ImportReaction { reaction: it.text.to_string() })).collect();
+        let mut all: Vec<_> = texts
+            .map(|it| ImportReaction { reaction: it.text.to_string(), ..Default::default() })
+            .collect();
         let (mut after, mut more) = (None, true);
         while more {
             let page;
@@ -186,7 +191,7 @@ impl Export<'_, '_> {
             let read = view.read_up_to(user, id)?.unwrap_or(0);
             let preferences = view.preferences_of(id, user)?;
             let is_direct = record.kind == ConversationKind::Direct;
-            out.push(build!(ImportMember {
+            out.push(ImportMember {
                 user: user.to_string(),
                 role: role_out(if is_direct { Role::Member } else { member.role }),
                 joined_at_ms: member.joined_at_ms,
@@ -200,17 +205,19 @@ impl Export<'_, '_> {
                 label: view.member_label(id, user)?.map(Into::into),
                 pinned: preferences.is_pinned,
                 hidden: preferences.is_hidden(record.tail),
-            }));
+                ..Default::default()
+            });
         }
         if self.has_restrictions && record.kind != ConversationKind::Direct {
             for it in view.restricted_members(id, after, self.limit + 1)? {
                 let muted_until_ms = Some(it.muted_until_ms).filter(|ms| *ms > self.now_ms);
-                out.push(build!(ImportMember {
+                out.push(ImportMember {
                     user: it.user.to_string(),
                     left: true,
                     muted_until_ms,
-                    cleared_to: it.cleared_to
-                }));
+                    cleared_to: it.cleared_to,
+                    ..Default::default()
+                });
             }
             // The sort is stable, so a member's own entry stays.
             out.sort_by(|a, b| a.user.cmp(&b.user));
@@ -233,11 +240,11 @@ pub(super) fn picture(
 fn file(view: &View<'_>, id: FileId) -> Result<Option<ExportedFile>, Fault> {
     let Some(record) = view.file(id)? else { return Ok(None) };
     let thumbnail = record.upload.file.thumbnail.map_or(Ok(None), |id| view.file(id))?;
-    Ok(Some(build!(ExportedFile {
+    Ok(Some(ExportedFile {
         file: attachment_out(&record.upload.file),
         client_id: record.upload.client_id.map(|it| it.to_string()),
         thumbnail: thumbnail.as_ref().map(|it| attachment_out(&it.upload.file)),
         thumbnail_client_id: thumbnail.and_then(|it| it.upload.client_id).map(|it| it.to_string()),
-        owner: record.owner.map(|it| it.to_string())
-    })))
+        owner: record.owner.map(|it| it.to_string()),
+    }))
 }

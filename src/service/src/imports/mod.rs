@@ -14,13 +14,13 @@ use roost_api::imports::{
     ImportStates, ImportUserFacts, ImportsQuery, MAX_IMPORT_ENTRIES, export_key,
 };
 use roost_cluster::SubmitError;
-use roost_protocol::current::{Relations, RelationsPage};
-use roost_protocol::{ErrorBody, build};
+use roost_protocol::{ErrorBody, Relations, RelationsPage, build};
 use roost_storage::command::{Command, Rejection};
 use roost_storage::imports::{Import, Source, Stage};
 use roost_storage::limits::MAX_PAGE;
+use roost_storage::messages::HistoryRange;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{HistoryRange, MetadataKey, View};
+use roost_storage::store::{MetadataKey, View};
 use roost_storage::{Fault, version};
 use tokio::time::Instant;
 
@@ -89,7 +89,7 @@ impl Service {
         self.finish_steps(started).await?;
         self.read_barrier().await?;
         let imports = self.reads.view(move |view| states(view, &sources)).await?;
-        Ok(build!(ImportStates { imports }))
+        Ok(ImportStates { imports, ..Default::default() })
     }
 
     /// Waits for the submitted steps. A position mismatch is not an error: either the step was
@@ -120,7 +120,7 @@ impl Service {
             };
             let imports = ids.iter().take(limit).map(|id| listed_state(view, id));
             let next = (ids.len() > limit).then(|| ids[limit - 1].to_string());
-            Ok(build!(ImportStates { imports: imports.collect::<Result<_, _>>()?, next }))
+            Ok(ImportStates { imports: imports.collect::<Result<_, _>>()?, next })
         });
         found.await
     }
@@ -187,7 +187,7 @@ impl Service {
                 false => page,
             });
         }
-        Ok(build!(ImportFacts {
+        Ok(ImportFacts {
             restricted: restricted.iter().map(|(user, _)| user.to_string()).collect(),
             restricted_next: restricted
                 .get(MAX_PAGE - 1)
@@ -200,7 +200,7 @@ impl Service {
             has_space: self.cluster.check_space(lookup.bytes).await.is_ok(),
             max_file_bytes: self.options.max_file_bytes,
             now_ms: self.cluster.unix_ms(),
-        }))
+        })
     }
 }
 
@@ -278,10 +278,10 @@ fn state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
     let (import, key) = (import.unwrap_or_default(), view.key_of(id)?);
     let outline = view.opened_import(id)?.filter(|it| it.outline > 0);
     let empty = import.position.messages == 0
-        && (key.is_some() || record.kind == roost_storage::model::ConversationKind::Direct)
+        && (key.is_some() || record.kind == roost_storage::conversations::ConversationKind::Direct)
         && view.is_unwritten(id)?;
     let restrictions = empty.then(|| view.restrictions_hash(id)).transpose()?;
-    Ok(build!(ImportState {
+    Ok(ImportState {
         stage,
         id: id.to_string(),
         kind: conversation_kind_out(record.kind),
@@ -293,7 +293,8 @@ fn state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
         messages: import.position.messages,
         hash: format!("{:x}", import.position.hash),
         base: import.base,
-    }))
+        ..Default::default()
+    })
 }
 
 /// An import's state, including a direct conversation's users. Older versions did not record the
@@ -336,13 +337,13 @@ fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFa
     }
     devices.retain(|(_, at_ms)| Some(*at_ms) > signed_out_at_ms);
     let stand_in = deletion.as_ref().is_some_and(|it| it.successor == *user);
-    Ok(build!(ImportUserFacts {
+    Ok(ImportUserFacts {
         deleted: deletion.is_some() && !stand_in,
         exists: view.has_user(user)?,
         has_relations: !view.relations(user, None, 1)?.0.is_empty(),
         reused_after_ms,
         imported_profile: view.has_imported_profile(user)?,
-        restrictions: build!(ImportRestrictions {
+        restrictions: ImportRestrictions {
             suspended: access.suspended_at_ms.or(of_admin.suspended_at_ms).is_some(),
             signed_out_at_ms,
             signed_out_devices: devices
@@ -355,10 +356,10 @@ fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFa
                 .filter(|_| deletion.is_none())
                 .map(|it| format!("{it:032x}")),
             deleted_at_ms: deletion.map(|it| it.at_ms),
-            stand_in
-        }),
+            stand_in,
+        },
         picture: export::picture(view, profile.picture.as_deref())?,
         profile,
         free_bytes: quota.saturating_sub(view.file_usage(Some(user))?.charged()),
-    }))
+    })
 }

@@ -2,12 +2,12 @@
 
 use roost_api::Deleted;
 use roost_api::conversations::{EditRequest, MessageEdited};
-use roost_protocol::current::{Body, Edit, Recall};
 use roost_protocol::limits::MAX_BODY_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode, build};
-use roost_storage::command::{Actor, Amendment, Command, Revision};
-use roost_storage::messages::{PostRequest, StreamingEnd, VersionedEdit};
-use roost_storage::store::HistoryRange;
+use roost_protocol::{Body, Edit, ErrorBody, ErrorCode, Recall, build};
+use roost_storage::command::{Actor, Command};
+use roost_storage::messages::{
+    Amendment, HistoryRange, PostRequest, Revision, StreamingEnd, VersionedEdit,
+};
 use roost_storage::version;
 use serde_json::{Value, json};
 
@@ -158,11 +158,11 @@ impl Service {
             streaming
         });
         let changed = self.as_backend(edit).await?;
-        Ok(build!(MessageEdited {
+        Ok(MessageEdited {
             applied: changed.applied,
             version: changed.version,
-            edited_at_ms: streaming.then_some(changed.at_ms)
-        }))
+            edited_at_ms: streaming.then_some(changed.at_ms),
+        })
     }
 
     /// Recalls a message for all members, whoever sent it.

@@ -1,12 +1,12 @@
 //! Reading the messages of a conversation or thread.
 
 use roost_api::conversations::HistoryQuery;
-use roost_protocol::current::{History, HistoryPage, Message};
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{ErrorBody, build};
+use roost_protocol::{ErrorBody, History, HistoryPage, Message, build};
 use roost_storage::Fault;
+use roost_storage::messages::HistoryRange;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{HistoryRange, View};
+use roost_storage::store::View;
 
 use super::message_for_reader;
 use crate::convert::conversation_id;

@@ -6,11 +6,10 @@ pub(crate) mod history;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use roost_protocol::current::{Body, Message};
-use roost_protocol::{ErrorBody, build};
+use roost_protocol::{Body, ErrorBody, Message, build};
 use roost_storage::Fault;
-use roost_storage::messages::MessageDetails;
-use roost_storage::model::{self, ConversationId, Progress, Tone, UserId};
+use roost_storage::messages::{MessageDetails, Progress, Tone};
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::View;
 use serde_json::Value;
 
@@ -19,7 +18,7 @@ use crate::files::attachment_out;
 use crate::reactions::{mark_own, reactions_out};
 
 /// A message, for clients.
-pub(crate) fn message_out(stored: model::Message) -> Message {
+pub(crate) fn message_out(stored: roost_storage::messages::Message) -> Message {
     let mut message = build!(Message {
         files: stored.files().iter().map(attachment_out).collect(),
         version: stored.version(),
@@ -54,7 +53,7 @@ pub(crate) fn message_for_reader(
     view: &View<'_>,
     reader: Option<&UserId>,
     id: &ConversationId,
-    mut message: model::Message,
+    mut message: roost_storage::messages::Message,
     now_ms: u64,
 ) -> Result<Message, Fault> {
     view.count_replies(id, &mut message, now_ms)?;

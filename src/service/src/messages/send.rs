@@ -1,13 +1,11 @@
 //! Sending a message.
 
 use roost_api::conversations::SendRequest;
-use roost_protocol::current::{FileRef, SendMessage, Sent, Target};
 use roost_protocol::limits::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS};
-use roost_protocol::{ErrorBody, build};
-use roost_storage::command::{self, Command};
-use roost_storage::feed::{Answer, FullAnswer};
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{Extras, Progress, Tone};
+use roost_protocol::{ErrorBody, FileRef, SendMessage, Sent, Target, build};
+use roost_storage::bots::{Answer, FullAnswer};
+use roost_storage::command::Command;
+use roost_storage::messages::{Extras, PostRequest, Progress, Tone};
 use roost_storage::version;
 use serde_json::{Value, json};
 
@@ -31,8 +29,10 @@ pub(crate) fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
     send.ttl_ms.map_or(Ok(()), check_ttl)?;
     let answer = Answer {
         target: match &send.target {
-            Target::Conversation(id) => command::Target::Conversation(conversation_id(id)?),
-            Target::User(id) => command::Target::User(user_id(id)?),
+            Target::Conversation(id) => {
+                roost_storage::messages::Target::Conversation(conversation_id(id)?)
+            }
+            Target::User(id) => roost_storage::messages::Target::User(user_id(id)?),
         },
         client_id: client_id(&send.client_id)?,
         body: send.body.clone().into_bytes(),
@@ -84,7 +84,7 @@ impl Write for SendMessage {
         }
         // Until all nodes are upgraded, the sender of a system message must be a member.
         if self.system && by.version >= version::THREADS {
-            target = command::Target::Announcement(target.conversation(&user));
+            target = roost_storage::messages::Target::Announcement(target.conversation(&user));
         }
         let post = |asked, body, content_type| {
             let payload = PostRequest::Message { target, body, content_type, ttl_ms, extras };
@@ -173,7 +173,7 @@ impl Service {
 #[cfg(test)]
 mod tests {
     use roost_protocol::ErrorCode;
-    use roost_storage::limits::MAX_TTL_MS;
+    use roost_storage::messages::MAX_TTL_MS;
 
     use super::*;
 

@@ -8,9 +8,9 @@ use roost_api::push::{
 };
 use roost_protocol::limits::MAX_PUSH_TOKEN_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::feed::WebhookSettings;
 use roost_storage::model::{UserId, WebhookId};
 use roost_storage::store::MetadataKey;
+use roost_storage::webhooks::WebhookSettings;
 
 use super::push::PushToken;
 use super::senders::notification::Notification;

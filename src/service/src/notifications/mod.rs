@@ -13,9 +13,8 @@ pub(crate) mod admin;
 
 use roost_api::conversations::NotificationsChange;
 use roost_api::users::PushRegistration;
-use roost_protocol::current::{Done, SetNotifications, SetPush};
 use roost_protocol::limits::{MAX_ID_BYTES, MAX_PUSH_TOKEN_BYTES};
-use roost_protocol::{ErrorBody, build};
+use roost_protocol::{Done, ErrorBody, SetNotifications, SetPush, build};
 use roost_storage::command::Command;
 use roost_storage::notifications::PreferencesUpdate;
 use roost_storage::store::MetadataKey;

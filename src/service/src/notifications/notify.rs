@@ -8,7 +8,7 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
-use roost_storage::feed::{Webhook, WebhookSettings};
+use roost_storage::webhooks::{Webhook, WebhookSettings};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep};

@@ -7,12 +7,12 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
-use roost_protocol::CompactString;
-use roost_protocol::current::SetPush;
+use roost_protocol::{CompactString, SetPush};
 use roost_storage::Fault;
-use roost_storage::model::{
-    ConversationId, DeviceId, Item, ItemContent, MemberChange, Message, Progress, UserId,
-};
+use roost_storage::members::MemberChange;
+use roost_storage::messages::{Message, Progress};
+use roost_storage::model::{ConversationId, DeviceId, UserId};
+use roost_storage::queues::{Item, ItemContent};
 use roost_storage::store::{MetadataKey, View};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use roost_storage::Fault;
-use roost_storage::model::{ConversationId, Members, UserId};
-use roost_storage::store::{MemberSummary, View};
+use roost_storage::members::{MemberSummary, Members};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::store::View;
 
 /// The members who may receive this member's typing indicator.
 pub(crate) fn typing_audience(

@@ -7,10 +7,11 @@ use roost_cluster::{Committed, SubmitError};
 use roost_config::auth::Rights;
 use roost_protocol::ErrorBody;
 use roost_storage::Fault;
-use roost_storage::command::{Command, Reply, Target};
+use roost_storage::command::{Command, Reply};
 use roost_storage::conversations::ConversationKind;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{Contact, UserId};
+use roost_storage::messages::{PostRequest, Target};
+use roost_storage::model::UserId;
+use roost_storage::relations::Contact;
 use roost_storage::store::View;
 use tokio::time::Instant;
 
@@ -48,18 +49,18 @@ pub(crate) fn enforced(policies: &Policies, raises_defaults: bool) -> Option<Use
 
 /// The limits that these policies set.
 pub(crate) fn limits_in(policies: &Policies) -> UserLimits {
-    let mut limits = UserLimits::default();
-    limits.user_rate = policies.user_rate.map(u64::from);
-    limits.connection_rate = policies.connection_rate.map(u64::from);
-    limits.user_request_rate = policies.user_request_rate;
-    limits.user_upload_rate = policies.user_upload_rate;
-    limits.user_bytes_per_day = policies.user_bytes_per_day;
-    limits.user_file_bytes_per_day = policies.user_file_bytes_per_day;
-    limits.user_conversations_per_day = policies.user_conversations_per_day;
-    limits.user_recipients_per_day = policies.user_recipients_per_day;
-    limits.user_contact_requests_per_day = policies.user_contact_requests_per_day;
-    limits.user_devices_per_day = policies.user_devices_per_day;
-    limits
+    UserLimits {
+        user_rate: policies.user_rate.map(u64::from),
+        connection_rate: policies.connection_rate.map(u64::from),
+        user_request_rate: policies.user_request_rate,
+        user_upload_rate: policies.user_upload_rate,
+        user_bytes_per_day: policies.user_bytes_per_day,
+        user_file_bytes_per_day: policies.user_file_bytes_per_day,
+        user_conversations_per_day: policies.user_conversations_per_day,
+        user_recipients_per_day: policies.user_recipients_per_day,
+        user_contact_requests_per_day: policies.user_contact_requests_per_day,
+        user_devices_per_day: policies.user_devices_per_day,
+    }
 }
 
 /// Each limit.

@@ -10,14 +10,15 @@ pub(crate) mod disk_shares;
 mod presets;
 mod admin;
 
-use roost_protocol::current::{
-    self as protocol, AddMembers, CreateConversation, Edit, Profile, SendMessage, SetPush,
-    SetRelation, Target,
+use roost_protocol as protocol;
+use roost_protocol::{
+    AddMembers, CompactString, CreateConversation, Edit, ErrorBody, ErrorCode, Profile,
+    SendMessage, SetPush, SetRelation, Target,
 };
-use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::command::Ground;
-use roost_storage::model::{Contact, SettingId, UserId};
+use roost_storage::model::{SettingId, UserId};
+use roost_storage::relations::Contact;
 use roost_storage::store::{MetadataKey, View};
 
 use crate::Service;

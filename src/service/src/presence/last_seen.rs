@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
-use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::UserId;
 use roost_storage::version;
 use tokio::sync::Notify;

@@ -21,9 +21,11 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use roost_cluster::jobs::{self, Job};
 use roost_cluster::{MAX_USERS_PER_CALL, NodeId, OnlineUser};
-use roost_protocol::current::{self as protocol, OnlineDevice, QueryPresence, presence_bound};
+use roost_protocol as protocol;
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
+use roost_protocol::{
+    CompactString, ErrorBody, ErrorCode, OnlineDevice, QueryPresence, build, presence_bound,
+};
 use roost_storage::Gather as _;
 use roost_storage::model::UserId;
 use tokio::sync::Notify;

@@ -125,7 +125,7 @@ async fn check(
 mod tests {
     use roost_cluster::Observer as _;
     use roost_storage::command::Effect;
-    use roost_storage::model::DeviceKind;
+    use roost_storage::devices::DeviceKind;
 
     use super::*;
     use crate::hub::registry::Hub;

@@ -13,8 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roost_cluster::{NodeId, OnlineDevice, OnlineUser};
-use roost_protocol::build;
-use roost_protocol::current::{PresencePush, Push};
+use roost_protocol::{PresencePush, Push, build};
 use roost_storage::model::UserId;
 use tokio::time::Instant;
 
@@ -340,9 +339,10 @@ fn notify(watchers: &[Arc<Notifier>], user: &UserId, device: &OnlineDevice, onli
 
 #[cfg(test)]
 mod tests {
-    use roost_storage::model::{DeviceId, DeviceKind};
+    use roost_storage::devices::DeviceKind;
+    use roost_storage::model::DeviceId;
 
-    use roost_protocol::current::Push;
+    use roost_protocol::Push;
 
     use super::*;
 

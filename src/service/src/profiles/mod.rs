@@ -5,12 +5,14 @@ pub(crate) mod watch;
 
 use std::collections::BTreeMap;
 
-use roost_protocol::current::{Profile, Profiles, QueryProfiles};
 use roost_protocol::limits::MAX_PROFILES;
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
+use roost_protocol::{
+    CompactString, ErrorBody, ErrorCode, Profile, Profiles, QueryProfiles, build,
+};
 use roost_storage::command::Command;
-use roost_storage::model::{FileId, UserId};
+use roost_storage::files::FileId;
+use roost_storage::model::UserId;
 use roost_storage::store::MetadataKey;
 use serde_json::{Value, json};
 

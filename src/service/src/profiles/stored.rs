@@ -7,8 +7,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use roost_protocol::CompactString;
-use roost_protocol::current::Profile;
+use roost_protocol::{CompactString, Profile};
 use roost_storage::limits::MAX_NOTE_BYTES;
 
 /// The first byte of a packed profile, which is also its version. No JSON begins with it.

@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_cluster::jobs::{self};
-use roost_protocol::current::{ProfilePush, Push};
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, ProfilePush, Push};
 use roost_storage::model::UserId;
 use roost_storage::store::MetadataKey;
 use tokio::sync::Notify;

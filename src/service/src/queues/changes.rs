@@ -1,7 +1,6 @@
 //! Tells a device that skips its backlog which conversations that concerns, so that it keeps what it has of the others.
 
-use roost_protocol::ErrorBody;
-use roost_protocol::current::BacklogChanges;
+use roost_protocol::{BacklogChanges, ErrorBody};
 use roost_storage::model::UserId;
 use roost_storage::queues::Changed;
 

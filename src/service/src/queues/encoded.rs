@@ -1,8 +1,7 @@
 //! A fast path that encodes a push frame directly from the store's memory, without copying its messages.
 
 use bytes::Bytes;
-use roost_protocol::current::PlainItem;
-use roost_protocol::{Framing, build};
+use roost_protocol::{Framing, PlainItem, build};
 use roost_storage::model::UserId;
 use roost_storage::queues::{PlainMessage, QueueBounds};
 
@@ -16,7 +15,6 @@ pub const ITEM_BYTES: usize = 200;
 
 /// One frame with the last items of a queue.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct EncodedPage {
     pub frame: Bytes,
     /// How many items it has.

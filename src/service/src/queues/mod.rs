@@ -5,12 +5,13 @@ mod changes;
 pub mod encoded;
 
 use roost_api::users::QueueQuery;
-use roost_protocol::current::{
-    self as protocol, Item, Pull, QueuePage, Reacted, ReadMarker, Recalled, Request, Response,
+use roost_protocol as protocol;
+use roost_protocol::{
+    CompactString, ErrorBody, Item, Pull, QueuePage, Reacted, ReadMarker, Recalled, Request,
+    Response, build,
 };
-use roost_protocol::{CompactString, ErrorBody, build};
-use roost_storage::model::{self, UserId};
-use roost_storage::store::QueueBounds;
+use roost_storage::model::UserId;
+use roost_storage::queues::QueueBounds;
 use tokio::time::Instant;
 
 use self::pages::{QueueSlice, read_queue_slice};
@@ -185,54 +186,70 @@ impl Reads {
 }
 
 /// An item of a queue, for clients.
-pub(crate) fn item_out(item: model::Item) -> protocol::Item {
+pub(crate) fn item_out(item: roost_storage::queues::Item) -> protocol::Item {
     let content = match item.content {
-        model::ItemContent::Message { conversation, message } => protocol::ItemContent::Message {
-            conversation: conversation.into(),
-            message: message_out(message),
-        },
-        model::ItemContent::Member { conversation, user, change } => {
+        roost_storage::queues::ItemContent::Message { conversation, message } => {
+            protocol::ItemContent::Message {
+                conversation: conversation.into(),
+                message: message_out(message),
+            }
+        }
+        roost_storage::queues::ItemContent::Member { conversation, user, change } => {
             protocol::ItemContent::Member {
                 conversation: conversation.into(),
                 user: user.into(),
                 change: change_out(change),
             }
         }
-        model::ItemContent::Edited { conversation, message }
-        | model::ItemContent::Finished { conversation, message } => protocol::ItemContent::Edit {
-            conversation: conversation.into(),
-            message: message_out(message),
-        },
-        model::ItemContent::Recalled { conversation, message } => protocol::ItemContent::Recall {
-            conversation: conversation.into(),
-            message: build!(Recalled {
-                seq: message.seq,
-                sender: message.sender.into(),
-                at_ms: message.at_ms,
-            }),
-        },
-        model::ItemContent::Read { conversation, user, seq } => protocol::ItemContent::Read {
-            conversation: conversation.into(),
-            read: build!(ReadMarker { user: user.into(), seq }),
-        },
-        model::ItemContent::Reaction { conversation, message, user, reaction, on } => {
-            let model::Reaction { text, count } = reaction;
+        roost_storage::queues::ItemContent::Edited { conversation, message }
+        | roost_storage::queues::ItemContent::Finished { conversation, message } => {
+            protocol::ItemContent::Edit {
+                conversation: conversation.into(),
+                message: message_out(message),
+            }
+        }
+        roost_storage::queues::ItemContent::Recalled { conversation, message } => {
+            protocol::ItemContent::Recall {
+                conversation: conversation.into(),
+                message: build!(Recalled {
+                    seq: message.seq,
+                    sender: message.sender.into(),
+                    at_ms: message.at_ms,
+                }),
+            }
+        }
+        roost_storage::queues::ItemContent::Read { conversation, user, seq } => {
+            protocol::ItemContent::Read {
+                conversation: conversation.into(),
+                read: build!(ReadMarker { user: user.into(), seq }),
+            }
+        }
+        roost_storage::queues::ItemContent::Reaction {
+            conversation,
+            message,
+            user,
+            reaction,
+            on,
+        } => {
+            let roost_storage::reactions::Reaction { text, count } = reaction;
             protocol::ItemContent::Reaction {
                 conversation: conversation.into(),
                 reaction: build!(Reacted { seq: message, user: user.into(), text, on, count }),
             }
         }
-        model::ItemContent::Conversation { conversation, .. } => {
+        roost_storage::queues::ItemContent::Conversation { conversation, .. } => {
             protocol::ItemContent::Conversation { conversation: conversation.into() }
         }
         // The queue's reader fills in the current relation.
-        model::ItemContent::Relation { other, .. } => protocol::ItemContent::Relation {
-            relation: relation_out(other, model::Relation::default()),
-        },
+        roost_storage::queues::ItemContent::Relation { other, .. } => {
+            protocol::ItemContent::Relation {
+                relation: relation_out(other, roost_storage::relations::Relation::default()),
+            }
+        }
         // The last two are in no user's queue.
-        model::ItemContent::Expired
-        | model::ItemContent::User { .. }
-        | model::ItemContent::Report { .. } => protocol::ItemContent::Expired,
+        roost_storage::queues::ItemContent::Expired
+        | roost_storage::queues::ItemContent::User { .. }
+        | roost_storage::queues::ItemContent::Report { .. } => protocol::ItemContent::Expired,
     };
     build!(protocol::Item { seq: item.seq, content })
 }

@@ -1,11 +1,11 @@
 //! Builds queue pages that fit into a frame, reading in small batches to bound memory.
 
-use roost_protocol::current::{Item, ItemContent, QueuePage};
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{CompactString, build};
+use roost_protocol::{CompactString, Item, ItemContent, QueuePage, build};
 use roost_storage::Fault;
-use roost_storage::model::{self, UserId};
-use roost_storage::store::{self, QueueBounds, View};
+use roost_storage::model::UserId;
+use roost_storage::queues::QueueBounds;
+use roost_storage::store::View;
 
 use super::{PushPage, item_out};
 use crate::convert::encode_resume_token;
@@ -85,8 +85,8 @@ pub(crate) fn read_queue_slice(
 fn collect_page(
     after: u64,
     limit: usize,
-    mut read: impl FnMut(u64, usize) -> Result<store::QueuePage, Fault>,
-    convert: impl Fn(model::Item) -> Result<Item, Fault>,
+    mut read: impl FnMut(u64, usize) -> Result<roost_storage::queues::QueuePage, Fault>,
+    convert: impl Fn(roost_storage::queues::Item) -> Result<Item, Fault>,
 ) -> Result<QueueSlice, Fault> {
     let mut space = ItemSpace::new();
     let mut items: Vec<Item> = Vec::new();
@@ -118,16 +118,16 @@ fn collect_page(
 fn item_for_reader(
     view: &View<'_>,
     user: &UserId,
-    mut item: model::Item,
+    mut item: roost_storage::queues::Item,
     now_ms: u64,
 ) -> Result<Item, Fault> {
     let own_reactions = match &mut item.content {
-        model::ItemContent::Message { conversation, message }
-        | model::ItemContent::Edited { conversation, message } => {
+        roost_storage::queues::ItemContent::Message { conversation, message }
+        | roost_storage::queues::ItemContent::Edited { conversation, message } => {
             view.count_replies(conversation, message, now_ms)?;
             view.reacts(user, conversation, message)?
         }
-        model::ItemContent::Relation { other, .. } => {
+        roost_storage::queues::ItemContent::Relation { other, .. } => {
             let relation = relation_out(other.clone(), view.relation(user, other)?);
             return Ok(build!(Item { seq: item.seq, content: ItemContent::Relation { relation } }));
         }
@@ -144,7 +144,7 @@ fn item_for_reader(
 
 #[cfg(test)]
 mod tests {
-    use roost_protocol::current::Message;
+    use roost_protocol::Message;
 
     use super::*;
 
@@ -154,10 +154,17 @@ mod tests {
             let read = |after: u64, limit| {
                 let head = if after == 0 { 1 } else { later_head };
                 let seqs = (head.max(after + 1)..=200).take(limit);
-                let item = |seq| model::Item { seq, content: model::ItemContent::Expired };
+                let item = |seq| roost_storage::queues::Item {
+                    seq,
+                    content: roost_storage::queues::ItemContent::Expired,
+                };
                 let items: Vec<_> = seqs.map(item).collect();
                 let more = items.last().is_some_and(|item| item.seq < 200);
-                Ok(store::QueuePage { items, bounds: QueueBounds { head, tail: 200 }, more })
+                Ok(roost_storage::queues::QueuePage {
+                    items,
+                    bounds: QueueBounds { head, tail: 200 },
+                    more,
+                })
             };
             let page = collect_page(0, 500, read, |item| Ok(item_out(item))).unwrap();
             assert!(page.items.iter().map(|item| item.seq).eq(1..=last));

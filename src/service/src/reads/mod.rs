@@ -21,8 +21,8 @@ use roost_cluster::{Cluster, host};
 use roost_protocol::limits::{DEFAULT_PAGE, MAX_PAGE};
 use roost_protocol::{CloseCode, ErrorBody, ErrorCode};
 use roost_storage::Fault;
-use roost_storage::limits::MAX_DEVICES_PER_USER;
-use roost_storage::model::{ConversationId, DeviceId, DeviceRecord, UserId};
+use roost_storage::devices::{DeviceRecord, MAX_DEVICES_PER_USER};
+use roost_storage::model::{ConversationId, DeviceId, UserId};
 use roost_storage::planted::{self, Bug};
 use roost_storage::store::{MetadataKey, Store, View};
 use tokio::sync::Semaphore;
@@ -80,11 +80,6 @@ impl Reads {
     /// Reads a metadata record.
     pub fn metadata(&self, key: &MetadataKey) -> Result<Option<Bytes>, ErrorBody> {
         self.read_inline(|view| view.metadata(key))
-    }
-
-    /// The released name of [`Self::metadata`].
-    pub fn note(&self, key: &MetadataKey) -> Result<Option<Bytes>, ErrorBody> {
-        self.metadata(key)
     }
 
     /// Why a registered device's connection is to end, if the device is gone. At the user's device limit, it is assumed to

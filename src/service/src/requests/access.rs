@@ -3,7 +3,8 @@
 //! An operation without a row does not compile.
 
 use roost_config::auth::Scope;
-use roost_protocol::current::{self as protocol, Request, Target};
+use roost_protocol as protocol;
+use roost_protocol::{Request, Target};
 
 /// Which requests of backends and administrators get a line in the audit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

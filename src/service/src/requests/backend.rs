@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use roost_api::users::UserResponse;
-use roost_protocol::current::{Operation, Request, Response};
-use roost_protocol::{CompactString, DecodeError, Encoding, ErrorBody};
+use roost_protocol::{
+    CompactString, DecodeError, Encoding, ErrorBody, Operation, Request, Response,
+};
 use roost_storage::model::UserId;
 use serde_json::{Map, Value};
 use tokio::time::Instant;

@@ -169,7 +169,8 @@ mod tests {
     use std::collections::VecDeque;
     use std::time::Duration;
 
-    use roost_storage::command::{Attempt, Target};
+    use roost_storage::command::Attempt;
+    use roost_storage::messages::Target;
     use roost_storage::model::UserId;
 
     use super::*;

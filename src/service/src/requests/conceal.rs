@@ -7,7 +7,8 @@ use roost_api::policies::GroupVisibility;
 use roost_cluster::SubmitError;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Rejection;
-use roost_storage::model::{ConversationId, ConversationKind, UserId};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::model::{ConversationId, UserId};
 
 use super::submit::Failure;
 use crate::errors::error;

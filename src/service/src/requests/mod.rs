@@ -1,4 +1,4 @@
-//! The one path of every [`Request`](roost_protocol::current::Request), whichever interface it came by.
+//! The one path of every [`Request`](roost_protocol::Request), whichever interface it came by.
 //!
 //! The protocol's [`table`] says what each operation is. A [`query`] is answered from this node's state. A [`mod@write`] passes the
 //! checks of its [`caller`], is encoded as a command, and is [submitted](submit) within the [`budget`]. Each feature's module

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use roost_protocol::ErrorBody;
-use roost_protocol::current::Operation;
+use roost_protocol::{ErrorBody, Operation};
 use roost_storage::model::UserId;
 use tokio::time::Instant;
 

@@ -13,11 +13,10 @@ use std::time::Duration;
 
 use roost_api::Deleted;
 use roost_cluster::{Committed, MAX_DEFERRAL, Pending, SubmitError};
-use roost_protocol::ErrorBody;
-use roost_protocol::current::{Request, SendMessage};
+use roost_protocol::{ErrorBody, Request, SendMessage};
+use roost_storage::bots::FullAnswer;
 use roost_storage::command::{Command, Condition, Ground, Rejection, Reply};
-use roost_storage::feed::FullAnswer;
-use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::UserId;
 use roost_storage::version;
 use tokio::time::Instant;

@@ -5,8 +5,7 @@
 use std::time::Duration;
 
 use roost_api::filter::FilterKind;
-use roost_protocol::current::{Request, Response};
-use roost_protocol::{CompactString, ErrorBody, ErrorCode};
+use roost_protocol::{CompactString, ErrorBody, ErrorCode, Request, Response};
 use roost_storage::version;
 use tokio::time::timeout_at;
 

@@ -2,10 +2,10 @@
 
 use roost_cluster::{Committed, SubmitError};
 use roost_config::auth::Credential;
-use roost_protocol::current::{
-    Acked, Changed, ConversationVersion, Created, Done, MembersCount, ReadMark, Response, Sent,
+use roost_protocol::{
+    Acked, Changed, ConversationVersion, Created, Done, ErrorBody, MembersCount, ReadMark,
+    Response, Sent, build,
 };
-use roost_protocol::{ErrorBody, build};
 use roost_storage::command::{Actor, Attempt, Command, Reply};
 use roost_storage::model::{DeviceId, UserId};
 

@@ -3,9 +3,8 @@
 use roost_api::disk::{DiskChange, DiskSettings, EvictionBlocked, EvictionForecast, WhenFull};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
-use roost_storage::eviction::Eviction;
-use roost_storage::limits::MAX_TTL_MS;
-use roost_storage::note::Oldest;
+use roost_storage::messages::MAX_TTL_MS;
+use roost_storage::retention::{Eviction, Oldest};
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
 

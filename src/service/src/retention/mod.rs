@@ -5,11 +5,11 @@ pub(crate) mod eviction;
 pub(crate) mod queue_limits;
 
 use roost_api::conversations::RetentionChange;
-use roost_protocol::current::{self as protocol, Done, SetRetention};
-use roost_protocol::{ErrorBody, build};
+use roost_protocol as protocol;
+use roost_protocol::{Done, ErrorBody, SetRetention, build};
 use roost_storage::command::Command;
-use roost_storage::limits::MAX_TTL_MS;
-use roost_storage::model::{self, Retention};
+use roost_storage::messages::MAX_TTL_MS;
+use roost_storage::retention::Retention;
 
 use crate::convert::conversation_id;
 use crate::errors::bad_request;
@@ -52,11 +52,13 @@ pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), ErrorBody> {
 }
 
 /// A retention, for clients.
-pub(crate) fn retention_out(retention: model::Retention) -> protocol::Retention {
+pub(crate) fn retention_out(retention: roost_storage::retention::Retention) -> protocol::Retention {
     match retention {
-        model::Retention::Forever => protocol::Retention::Forever,
-        model::Retention::Ttl { ttl_ms } => protocol::Retention::Ttl { ttl_ms },
-        model::Retention::UntilDelivered { .. } => protocol::Retention::UntilDelivered,
+        roost_storage::retention::Retention::Forever => protocol::Retention::Forever,
+        roost_storage::retention::Retention::Ttl { ttl_ms } => protocol::Retention::Ttl { ttl_ms },
+        roost_storage::retention::Retention::UntilDelivered { .. } => {
+            protocol::Retention::UntilDelivered
+        }
     }
 }
 

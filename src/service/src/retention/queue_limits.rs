@@ -4,10 +4,9 @@ use roost_api::Removed;
 use roost_api::queues::{QueueLimits, RetentionDryRun, RetentionForecast, TrimForecast};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
-use roost_storage::limits::MAX_MEMBERS_TOLD_OF_CHANGES;
-use roost_storage::model::Retention;
-use roost_storage::note::Kept;
-use roost_storage::store::{MetadataKey, TrimSearch};
+use roost_storage::members::MAX_MEMBERS_TOLD_OF_CHANGES;
+use roost_storage::retention::{Kept, Retention, TrimSearch};
+use roost_storage::store::MetadataKey;
 
 use crate::admin::{ChangeError, Precondition, Tagged};
 use crate::convert::{conversation_id, user_id};

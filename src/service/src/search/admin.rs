@@ -1,8 +1,7 @@
 //! Searching for a backend, and operating the search index.
 
 use roost_api::search::{SearchRequest, SearchSettings, SearchState, SearchStatus};
-use roost_protocol::ErrorBody;
-use roost_protocol::current::{Search, SearchPage};
+use roost_protocol::{ErrorBody, Search, SearchPage};
 use roost_search::State;
 
 use super::answer::{Searcher, check_enabled, search};

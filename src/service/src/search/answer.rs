@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roost_cluster::host;
-use roost_protocol::current::{FileHit, Search, SearchHit, SearchPage};
 use roost_protocol::limits::{DEFAULT_SEARCH_HITS, MAX_SEARCH_BYTES, MAX_SEARCH_HITS};
 use roost_protocol::size::MAX_PAGE_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode, format_compact};
+use roost_protocol::{
+    ErrorBody, ErrorCode, FileHit, Search, SearchHit, SearchPage, format_compact,
+};
 use roost_search::limits::MAX_LAG;
 use roost_search::{FindError, Hit, Index, Query, QueryError, Request};
 use roost_storage::Fault;

@@ -12,7 +12,7 @@ use roost_api::sign_in::{
 use roost_config::auth::{LEEWAY_MS, Provenance, Rights, SignInMethod};
 use roost_config::quote::excerpt;
 use roost_protocol::limits::MAX_NAME_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::version;
 
@@ -150,7 +150,12 @@ async fn add(
     })
     .await?;
     let url = format!("{url}/chat#invitation={secret}");
-    Ok(build!(Invitation { user: user.to_string(), url, expires_at_ms: open.expires_at_ms }))
+    Ok(Invitation {
+        user: user.to_string(),
+        url,
+        expires_at_ms: open.expires_at_ms,
+        ..Default::default()
+    })
 }
 
 /// An invitation that the caller makes at this time, without its secret.
@@ -210,15 +215,11 @@ impl Service {
                 .owner
                 .clone()
                 .filter(|_| !confirms_all && !confirmed.contains(it.user.as_str()))?;
-            Some(build!(ExistingUser {
-                user: it.user.to_string(),
-                name,
-                new_name: it.name.clone()
-            }))
+            Some(ExistingUser { user: it.user.to_string(), name, new_name: it.name.clone() })
         });
         let existing: Vec<_> = existing.collect();
         if request.dry_run {
-            return Ok(build!(Invitations { existing }));
+            return Ok(Invitations { existing, ..Default::default() });
         }
         if !existing.is_empty() {
             return Err(unconfirmed(&existing));
@@ -235,7 +236,11 @@ impl Service {
         };
         let invitations =
             stream::iter(checked).map(invite).buffered(CONCURRENCY).try_collect().await?;
-        Ok(build!(Invitations { invitations, advice: settings::advice_for(self, url)? }))
+        Ok(Invitations {
+            invitations,
+            advice: settings::advice_for(self, url)?,
+            ..Default::default()
+        })
     }
 
     /// A link that signs a further device of the caller in, for no longer than a provider has admitted the caller.

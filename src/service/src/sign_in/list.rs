@@ -4,8 +4,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use roost_api::sign_in::Invitee;
 use roost_config::decode_text;
+use roost_protocol::ErrorBody;
 use roost_protocol::limits::{MAX_ID_BYTES, MAX_NAME_BYTES};
-use roost_protocol::{ErrorBody, build};
 
 use crate::errors::bad_request;
 
@@ -69,7 +69,7 @@ fn parse(bytes: &[u8]) -> Result<Vec<Invitee>, String> {
         } else if name.len() > MAX_NAME_BYTES {
             format!("has a name of more than {MAX_NAME_BYTES} bytes")
         } else {
-            people.push(build!(Invitee { user, name: Some(name).filter(|it| !it.is_empty()) }));
+            people.push(Invitee { user, name: Some(name).filter(|it| !it.is_empty()) });
             continue;
         };
         // A row's position is before the empty lines that precede it.

@@ -26,7 +26,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roost_api::pages::WebPage;
 use roost_api::sign_in::{SignInOptions, SignInProof, SignedIn};
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
@@ -102,7 +102,7 @@ impl Service {
         }
         let provider_pages = settings.as_ref().map(settings::Stored::pages).unwrap_or_default();
         let url = settings.map(|it| it.settings.url);
-        Ok(build!(SignInOptions { url, provider_pages, nodes, web_push }))
+        Ok(SignInOptions { url, provider_pages, nodes, web_push })
     }
 
     /// Exchanges a provider's code, or an invitation, for a token.

@@ -1,11 +1,11 @@
 //! Whether a user ID is free for a person, and that person's name and first groups.
 
 use roost_config::auth::COMMAND_LINE;
-use roost_protocol::current::{
-    AddMembers, ConversationKind, CreateConversation, Profile, Terms, Who,
-};
 use roost_protocol::limits::MAX_NAME_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{
+    AddMembers, ConversationKind, CreateConversation, ErrorBody, ErrorCode, Profile, Terms, Who,
+    build,
+};
 use roost_storage::model::UserId;
 use roost_storage::store::MetadataKey;
 

@@ -8,7 +8,7 @@ use roost_api::sign_in::{NewSignIn, SignInProvider, StartedSignIn};
 use roost_config::auth::{ExpectedIdToken, verify_id_token};
 use roost_config::quote::excerpt;
 use roost_outbound::{Client, Profile, get, post};
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{ErrorBody, ErrorCode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use tokio::time::timeout;
@@ -149,7 +149,7 @@ impl Service {
         if request.reauthenticate {
             url.query_pairs_mut().append_pair("prompt", "login");
         }
-        Ok(build!(StartedSignIn { url: url.into(), state, verifier }))
+        Ok(StartedSignIn { url: url.into(), state, verifier })
     }
 }
 

@@ -4,9 +4,10 @@ use roost_api::Deleted;
 use roost_api::sign_in::{OwnDevice, OwnDevices, SignedIn};
 use roost_api::users::MAX_TOKEN_TTL_S;
 use roost_config::auth::{Grant, Identity, KeyError, Provenance, Rights, SignInMethod};
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
-use roost_storage::model::{DeviceId, DeviceKind, UserId};
+use roost_storage::devices::DeviceKind;
+use roost_storage::model::{DeviceId, UserId};
 
 use super::settings::DEFAULT_SESSION_S;
 use super::{binding, refuse};
@@ -82,12 +83,12 @@ impl Session {
         if let Ok(credential) = service.auth.verifier.credential_at(&token, now_ms) {
             notifications::access::renew(service, &credential, device).await;
         }
-        Ok(build!(SignedIn {
+        Ok(SignedIn {
             user: user.to_string(),
             token,
             expires_at_ms: (now_ms / 1_000 + ttl_s) * 1_000,
-            renewable: *method == SignInMethod::Invitation
-        }))
+            renewable: *method == SignInMethod::Invitation,
+        })
     }
 }
 
@@ -101,11 +102,12 @@ pub(super) async fn for_console(
     let parent =
         check_access(service, (&user, None), Rights::Admin, (now_ms, Provenance::default()))?;
     let grant = Grant { user, device: None, rights: Rights::Admin, ttl_s: DEFAULT_SESSION_S };
-    Ok(build!(SignedIn {
+    Ok(SignedIn {
         user: grant.user.to_string(),
         token: signer.derive(&parent, &grant, now_ms).map_err(|why| signing_error(&why))?,
-        expires_at_ms: (now_ms / 1_000 + DEFAULT_SESSION_S) * 1_000
-    }))
+        expires_at_ms: (now_ms / 1_000 + DEFAULT_SESSION_S) * 1_000,
+        ..Default::default()
+    })
 }
 
 /// How the caller has signed in, and at which device. A backend's users are that backend's to manage.
@@ -139,15 +141,13 @@ impl Service {
         self.read_barrier().await?;
         let user = by.user.clone();
         let devices = self.reads.view(move |view| view.devices(&user)).await?;
-        let devices = devices.into_iter().map(|(id, it)| {
-            build!(OwnDevice {
-                id: id.to_string(),
-                kind: device_kind_out(it.kind),
-                registered_at_ms: it.registered_at_ms,
-                used_at_ms: it.used_at_ms
-            })
+        let devices = devices.into_iter().map(|(id, it)| OwnDevice {
+            id: id.to_string(),
+            kind: device_kind_out(it.kind),
+            registered_at_ms: it.registered_at_ms,
+            used_at_ms: it.used_at_ms,
         });
-        Ok(build!(OwnDevices { devices: devices.collect() }))
+        Ok(OwnDevices { devices: devices.collect() })
     }
 
     /// Signs one of the caller's devices out.

@@ -6,8 +6,9 @@ use roost_api::policies::Directory;
 use roost_api::sign_in::{SignInProvider, SignInSettings, SignInStatus};
 use roost_api::users::MAX_TOKEN_TTL_S;
 use roost_protocol::limits::MAX_CONVERSATION_KEY_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode, build};
-use roost_storage::model::{ConversationKind, SettingId};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::model::SettingId;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
 use serde::{Deserialize, Serialize};
@@ -95,7 +96,7 @@ impl Stored {
                 format!("{host} is reached without TLS, so whoever can change that traffic can sign in as anybody")
             }));
         }
-        Ok(build!(SignInStatus { settings: self.settings, redirect_urls, advice }))
+        Ok(SignInStatus { settings: self.settings, redirect_urls, advice })
     }
 }
 

@@ -17,11 +17,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use roost_cluster::{Gap, LiveContent, LiveEvent};
-use roost_protocol::current::{self as protocol, Append, Empty, Push, SignalPush};
-use roost_protocol::{CompactString, ErrorBody, ErrorCode};
+use roost_protocol as protocol;
+use roost_protocol::{Append, CompactString, Empty, ErrorBody, ErrorCode, Push, SignalPush};
 use roost_storage::Fault;
 use roost_storage::command::Rejection;
-use roost_storage::model::{ConversationId, DeviceId, Message, Progress, UserId};
+use roost_storage::messages::{Message, Progress};
+use roost_storage::model::{ConversationId, DeviceId, UserId};
 use roost_storage::store::View;
 
 use self::relay::Relay;

@@ -6,9 +6,8 @@ use futures_util::future::join_all;
 use roost_cluster::TextRequest;
 use roost_protocol::ErrorBody;
 use roost_protocol::limits::MAX_STREAMING_MS;
-use roost_storage::command::{Actor, Amendment, Command, Revision};
-use roost_storage::messages::{PostRequest, StreamingEnd};
-use roost_storage::model::{Message, Progress};
+use roost_storage::command::{Actor, Command};
+use roost_storage::messages::{Amendment, Message, PostRequest, Progress, Revision, StreamingEnd};
 use roost_storage::version;
 use tokio::time::Instant;
 

@@ -9,10 +9,10 @@ use futures_util::future::join_all;
 use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_protocol::limits::{MAX_STREAMING_MS, STREAMING_SILENCE_MS};
-use roost_storage::command::{Actor, Amendment, Attempt, Command};
-use roost_storage::messages::{StreamingEnd, VersionedEdit};
-use roost_storage::model::{ClientId, Message};
-use roost_storage::store::Streaming;
+use roost_storage::command::{Actor, Attempt, Command};
+use roost_storage::messages::{Amendment, Message, StreamingEnd, VersionedEdit};
+use roost_storage::model::ClientId;
+use roost_storage::signals::Streaming;
 use roost_storage::version;
 
 use super::texts::Key;

@@ -2,11 +2,11 @@
 //! far.
 
 use roost_cluster::TextRequest;
-use roost_protocol::current::{Append, Appended, Partial, PartialText};
 use roost_protocol::limits::MAX_BODY_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{Append, Appended, ErrorBody, ErrorCode, Partial, PartialText, build};
 use roost_storage::Fault;
-use roost_storage::model::{Message, Progress, UserId};
+use roost_storage::messages::{Message, Progress};
+use roost_storage::model::UserId;
 use roost_storage::store::View;
 use tokio::time::sleep_until;
 

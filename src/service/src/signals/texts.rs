@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roost_protocol::limits::{MAX_BODY_BYTES, STREAMING_SILENCE_MS};
-use roost_storage::model::{ConversationId, Message, UserId};
+use roost_storage::messages::Message;
+use roost_storage::model::{ConversationId, UserId};
 use tokio::time::Instant;
 
 use crate::limits::{STREAMING_BYTES, STREAMING_BYTES_PER_USER};
@@ -234,7 +235,7 @@ mod tests {
         let first = message("bot", 1, "");
         let mut second = first.clone();
         let more = second.more.get_or_insert_default();
-        more.extras.progress = roost_storage::model::Progress::Streaming;
+        more.extras.progress = roost_storage::messages::Progress::Streaming;
         more.edited_at_ms = Some(1_800_000_000_000);
         assert_eq!(texts.append(&key.0, &first, (0, "old")), Ok(3));
         assert_eq!(texts.text(&key, &second), None);

@@ -7,11 +7,10 @@ use roost_api::Freshness;
 use roost_api::accounts::{DeletedMessages, Deletion, DeletionQuery, ExportLine, Restored};
 use roost_api::reports::Report;
 use roost_api::users::PushRegistration;
-use roost_protocol::current::{Conversations, Relations};
-use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
-use roost_storage::model::{Erasing, UserId};
-use roost_storage::store::{MetadataKey, Reading, Writings};
-use roost_storage::users::AccessChange;
+use roost_protocol::{CompactString, Conversations, ErrorBody, ErrorCode, Relations, build};
+use roost_storage::model::UserId;
+use roost_storage::store::MetadataKey;
+use roost_storage::users::{AccessChange, Erasing, Reading, Writings};
 
 use crate::convert::user_id;
 use crate::devices::device_kind_out;

@@ -7,11 +7,10 @@ use roost_api::webhooks::{
 use roost_api::{Deleted, Removed};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Condition, Rejection};
-use roost_storage::feed::{FeedKept, WebhookSettings};
-use roost_storage::limits::{MAX_URL_BYTES, MAX_WEBHOOK_KINDS};
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
+use roost_storage::webhooks::{FeedKept, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, WebhookSettings};
 
 use super::FeedPosition;
 use super::delivery::{lag, new_secret};

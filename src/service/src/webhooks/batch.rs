@@ -1,10 +1,14 @@
 //! Reads batches of events from the feed or a user's queue.
 
 use roost_api::events::{Event, EventChange, EventKind, EventMessage};
-use roost_protocol::current::{self as protocol, MemberChange};
-use roost_storage::feed::{FeedStatus, Webhook, event_id};
-use roost_storage::model::{ConversationChange, Item, ItemContent, UserChange, UserId, WebhookId};
+use roost_protocol as protocol;
+use roost_protocol::MemberChange;
+use roost_storage::conversations::ConversationChange;
+use roost_storage::model::{UserId, WebhookId};
+use roost_storage::queues::{Item, ItemContent};
 use roost_storage::store::View;
+use roost_storage::users::UserChange;
+use roost_storage::webhooks::{FeedStatus, Webhook, event_id};
 use roost_storage::{Fault, version};
 
 use super::{Filter, digest};

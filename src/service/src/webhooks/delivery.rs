@@ -15,11 +15,12 @@ use parking_lot::Mutex;
 use roost_cluster::jobs::{self, Job};
 use roost_cluster::{Committed, SubmitError};
 use roost_outbound::Backoff;
+use roost_storage::bots::{FullAnswer, MAX_ANSWERS};
 use roost_storage::command::{Command, Condition, Rejection, Reply};
-use roost_storage::feed::{FeedStatus, FullAnswer, Webhook, WebhookSettings};
-use roost_storage::limits::MAX_ANSWERS;
-use roost_storage::model::{Extras, UserId, WebhookId};
+use roost_storage::messages::Extras;
+use roost_storage::model::{UserId, WebhookId};
 use roost_storage::store::Store;
+use roost_storage::webhooks::{FeedStatus, Webhook, WebhookSettings};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

@@ -16,9 +16,9 @@ use roost_api::events::EventsPage;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::command::{Command, Condition};
-use roost_storage::feed::FeedKept;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Mark, View};
+use roost_storage::webhooks::FeedKept;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout_at};
 

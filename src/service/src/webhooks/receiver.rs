@@ -3,10 +3,10 @@
 use roost_api::webhooks::WebhookDrops;
 use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
-use roost_storage::feed::WebhookSettings;
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
+use roost_storage::webhooks::WebhookSettings;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

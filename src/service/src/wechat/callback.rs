@@ -12,14 +12,13 @@ use data_encoding::HEXLOWER;
 use roost_api::wechat::WeChatQuery;
 use roost_cluster::{SubmitError, host};
 use roost_outbound::{Problem, Scope};
-use roost_protocol::current::{FileRef, SendMessage, Target};
-use roost_protocol::{ErrorBody, ErrorCode, build};
-use roost_storage::command::{
-    Attempt, Command, Condition, Link, Linking, Rejection, Relayed, Reply,
-};
-use roost_storage::feed::FullAnswer;
-use roost_storage::model::{DeviceId, FileId, UserId};
+use roost_protocol::{ErrorBody, ErrorCode, FileRef, SendMessage, Target, build};
+use roost_storage::bots::FullAnswer;
+use roost_storage::command::{Attempt, Command, Condition, Rejection, Reply};
+use roost_storage::files::FileId;
+use roost_storage::model::{DeviceId, UserId};
 use roost_storage::version;
+use roost_storage::wechat::{Link, Linking, Relayed};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::oneshot;

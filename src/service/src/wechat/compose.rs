@@ -1,9 +1,11 @@
 //! Converts the messages in a follower's queue to WeChat texts and pictures.
 
 use roost_storage::Fault;
-use roost_storage::model::{
-    Attachment, ConversationId, ConversationKind, ItemContent, Message, Progress, UserId,
-};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::files::Attachment;
+use roost_storage::messages::{Message, Progress};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::queues::ItemContent;
 use roost_storage::store::{MetadataKey, View};
 use sha2::{Digest as _, Sha256};
 

@@ -2,8 +2,8 @@
 //! WeChat allows replies. It is kept as JSON in the link record of the follower's device.
 
 use roost_api::wechat::Held;
-use roost_storage::command::Link;
 use roost_storage::model::UserId;
+use roost_storage::wechat::Link;
 use serde::{Deserialize, Serialize};
 
 use super::compose::Partial;
@@ -123,7 +123,7 @@ impl Follower {
 
 #[cfg(test)]
 mod tests {
-    use roost_storage::limits::MAX_LINK_BYTES;
+    use roost_storage::wechat::MAX_LINK_BYTES;
 
     use super::*;
 

@@ -5,9 +5,10 @@ use roost_api::wechat::{self as api, Binding, Followers, FollowersQuery};
 use roost_cluster::SubmitError;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Fault;
-use roost_storage::command::{Command, Link, Linking, Rejection};
+use roost_storage::command::{Command, Rejection};
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::store::View;
+use roost_storage::wechat::{Link, Linking};
 
 use super::account::Account;
 use super::compose::Backlog;

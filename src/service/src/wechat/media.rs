@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use roost_cluster::jobs::{self, Job};
 use roost_outbound::MAX_ATTEMPTS;
-use roost_protocol::current::{FileRef, SendMessage, Target};
-use roost_protocol::{ErrorBody, build};
+use roost_protocol::{ErrorBody, FileRef, SendMessage, Target, build};
 use roost_storage::command::{Command, Condition};
-use roost_storage::model::{ConversationId, FileId, Message, UserId};
+use roost_storage::files::FileId;
+use roost_storage::messages::Message;
+use roost_storage::model::{ConversationId, UserId};
 use serde::{Deserialize, Serialize};
 use tokio::task::{Id, JoinSet};
 use tokio::time::Instant;
@@ -275,7 +276,7 @@ mod tests {
         };
         assert_eq!(stored("m"), r#"{"account":"shop","kind":"image","id":"m"}"#);
         assert!(
-            stored(&"\\".repeat(MAX_ID_BYTES)).len() + 64 < roost_storage::limits::MAX_LINK_BYTES
+            stored(&"\\".repeat(MAX_ID_BYTES)).len() + 64 < roost_storage::wechat::MAX_LINK_BYTES
         );
     }
 }

@@ -1,6 +1,6 @@
 //! Bridges to WeChat official accounts.
 //!
-//! Each follower is a [linked device](roost_storage::command::Link) of one user: its own, or one that a backend has bound.
+//! Each follower is a [linked device](roost_storage::wechat::Link) of one user: its own, or one that a backend has bound.
 //! Any node takes callbacks. The leader sends the replies, from that device's queue.
 //!
 //! | module | |

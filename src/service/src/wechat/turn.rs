@@ -10,8 +10,10 @@ use roost_api::wechat::Held;
 use roost_cluster::SubmitError;
 use roost_outbound::{MAX_ATTEMPTS, Monitor};
 use roost_protocol::ErrorBody;
-use roost_storage::command::{Command, Link, Linking, Rejection};
-use roost_storage::model::{ConversationId, DeviceId, Holder, UserId};
+use roost_storage::command::{Command, Rejection};
+use roost_storage::files::Holder;
+use roost_storage::model::{ConversationId, DeviceId, UserId};
+use roost_storage::wechat::{Link, Linking};
 use serde_json::json;
 use tokio::time::sleep;
 

@@ -34,7 +34,6 @@ fn is_not_found(why: &anyhow::Error) -> bool {
 
 impl Api {
     /// Streams a full backup.
-    #[doc(hidden)]
     pub async fn download_state(&self) -> anyhow::Result<Content<'_>> {
         let path = BACKUP_TRANSFER_PATH.fill([&rand::random::<u32>()]);
         let ((node, response), path) = match self.begin_download(&self.addresses, &path).await {

@@ -7,13 +7,12 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use roost_api::ErrorResponse;
-use roost_api::conversations::{MESSAGES_PATH, NewMessage};
+use roost_api::conversations::{MESSAGES_PATH, SendRequest};
 use roost_api::queues::QUEUE_PATH;
 use roost_api::search::{SEARCH_PATH, SearchRequest};
-use roost_client::protocol::added::SearchPage;
-use roost_client::protocol::reply::Page;
-use roost_client::protocol::request::{Pull, SendMessage};
-use roost_client::protocol::{CompactString, OkBody, Operation, Target};
+use roost_client::protocol::{
+    CompactString, Pull, QueuePage, Request, Response, SearchPage, SendMessage, Target,
+};
 use roost_client::{ClientError, Endpoint};
 use serde::de::DeserializeOwned;
 
@@ -44,32 +43,33 @@ impl Backend {
         &self,
         node: &Endpoint,
         user: &CompactString,
-        operation: &Operation,
-    ) -> Option<Result<OkBody, ClientError>> {
+        operation: &Request,
+    ) -> Option<Result<Response, ClientError>> {
         match operation {
-            Operation::Send(SendMessage {
+            Request::Send(SendMessage {
                 target: Target::Conversation(conversation),
                 client_id,
                 body,
                 content_type: None,
                 ttl_ms: None,
+                ..
             }) => {
                 let body = Some(body.text()?.to_owned());
-                let message = NewMessage {
+                let message = SendRequest {
                     sender: Some(user.clone()),
                     client_id: client_id.clone(),
                     body,
-                    ..NewMessage::default()
+                    ..SendRequest::default()
                 };
                 let url = format!("http://{node}{}", MESSAGES_PATH.fill([conversation]));
-                Some(self.call(self.http.post(url).json(&message)).await.map(OkBody::Sent))
+                Some(self.call(self.http.post(url).json(&message)).await.map(Response::Sent))
             }
-            Operation::Pull(Pull { after, limit, linearizable, applied: None }) => {
+            Request::Pull(Pull { after, limit, linearizable, applied: None, .. }) => {
                 let limit = limit.map_or_else(String::new, |limit| format!("&limit={limit}"));
                 let (path, local) = (QUEUE_PATH.fill([&user]), !linearizable);
                 let url = format!("http://{node}{path}?after={after}&local={local}{limit}");
-                let page = self.call::<Page>(self.http.get(url)).await;
-                Some(page.map(OkBody::Page))
+                let page = self.call::<QueuePage>(self.http.get(url)).await;
+                Some(page.map(Response::QueuePage))
             }
             _ => None,
         }

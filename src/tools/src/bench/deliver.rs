@@ -7,9 +7,9 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, FuturesUnordered, StreamExt as _, TryStreamExt as _};
 use roost_client::protocol::limits::DEFAULT_WINDOW;
-use roost_client::protocol::request::{Ack, SendMessage};
 use roost_client::protocol::{
-    CompactString, ErrorCode, ItemContent, Operation, Push, Target, format_compact,
+    Ack, CompactString, ErrorCode, ItemContent, Push, Request, SendMessage, Target, build,
+    format_compact,
 };
 use roost_client::{Calls as _, ClientError, Connection, Pushes};
 use serde_json::{Value, json};
@@ -76,7 +76,7 @@ async fn create_groups(stage: &PhaseContext, plan: &Plan) -> anyhow::Result<Vec<
 
 /// A request awaiting its response.
 #[derive(Clone, Copy)]
-enum Request {
+enum Purpose {
     Send,
     Ack,
     LastAck,
@@ -89,9 +89,9 @@ struct OnlineDevice {
     group: Option<CompactString>,
     /// The newest queue sequence received.
     seq: u64,
-    responses: FuturesUnordered<BoxFuture<'static, (Request, Result<(), ClientError>)>>,
+    responses: FuturesUnordered<BoxFuture<'static, (Purpose, Result<(), ClientError>)>>,
     /// Requests that wait for [`Device::flush`].
-    outgoing: Vec<(Request, Operation)>,
+    outgoing: Vec<(Purpose, Request)>,
 }
 
 impl OnlineDevice {
@@ -106,7 +106,7 @@ impl OnlineDevice {
         let (first, _pushes) = super::session::open_connection(&options).await?;
         let seq = first.connected().tail;
         if seq > first.connected().cursor {
-            first.call(Operation::Ack(Ack { seq })).await?;
+            first.ack(seq).await?;
         }
         first.close();
         (options.window, options.after) = (Some(DEFAULT_WINDOW), Some(seq));
@@ -136,15 +136,14 @@ impl Device for OnlineDevice {
             None => Target::Conversation(self.group.clone().context("not in a group")?),
         };
         let client_id = format_compact!("{:032x}", rand::random::<u128>());
-        let message =
-            SendMessage { target, client_id, body: body.into(), content_type: None, ttl_ms: None };
-        self.outgoing.push((Request::Send, Operation::Send(message)));
+        let message = build!(SendMessage { target, client_id, body: body.into() });
+        self.outgoing.push((Purpose::Send, Request::Send(message)));
         Ok(())
     }
 
     fn acknowledge(&mut self, last: bool) -> anyhow::Result<()> {
-        let request = if last { Request::LastAck } else { Request::Ack };
-        self.outgoing.push((request, Operation::Ack(Ack { seq: self.seq })));
+        let request = if last { Purpose::LastAck } else { Purpose::Ack };
+        self.outgoing.push((request, Request::Ack(build!(Ack { seq: self.seq }))));
         Ok(())
     }
 
@@ -160,11 +159,11 @@ impl Device for OnlineDevice {
         tokio::select! {
             biased;
             Some(response) = self.responses.next() => match response {
-                (Request::Send, Ok(())) => inbox.sent(),
-                (Request::Ack, Ok(())) => {}
-                (Request::LastAck, Ok(())) => inbox.confirmed(),
+                (Purpose::Send, Ok(())) => inbox.sent(),
+                (Purpose::Ack, Ok(())) => {}
+                (Purpose::LastAck, Ok(())) => inbox.confirmed(),
                 (_, Err(error)) if error.code() != Some(ErrorCode::Overloaded) => bail!(error),
-                (Request::Send, Err(_)) => inbox.send_rejected(),
+                (Purpose::Send, Err(_)) => inbox.send_rejected(),
                 (_, Err(_)) => inbox.ack_rejected(),
             },
             push = self.pushes.next() => match (push, self.connection.close_reason()) {

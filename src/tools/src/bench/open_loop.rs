@@ -12,7 +12,7 @@ use anyhow::Context as _;
 use parking_lot::Mutex;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
-use roost_client::protocol::{OkBody, Operation};
+use roost_client::protocol::{Request, Response};
 use roost_client::{ClientError, PendingReply};
 use roost_cluster::host;
 use tokio::runtime::Handle;
@@ -125,13 +125,13 @@ impl Senders {
     async fn await_response(
         self: Arc<Self>,
         due: ScheduledSend,
-        operation: Operation,
+        operation: Request,
         submitted: Result<Option<PendingReply>, ClientError>,
         window: Window,
         in_flight: Arc<InFlight>,
     ) {
         let session = &self.sessions[due.session_index];
-        let answer: Result<OkBody, ClientError> = match submitted {
+        let answer: Result<Response, ClientError> = match submitted {
             Ok(Some(pending)) => pending.wait().await,
             // The send uses HTTP, or the connection is full. Its wait counts towards its latency.
             Ok(None) => session.ask(&operation).await,

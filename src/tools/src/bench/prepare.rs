@@ -8,8 +8,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
-use roost_client::protocol::request::{CreateConversation, SendMessage};
-use roost_client::protocol::{CompactString, ConversationKind, OkBody, Operation, Target};
+use roost_client::protocol::{
+    CompactString, ConversationKind, CreateConversation, Request, Response, SendMessage, Target,
+    build,
+};
 
 use super::progress::Progress;
 use super::session::{Nodes, Session, SessionSpec};
@@ -72,30 +74,26 @@ pub(crate) async fn create_conversations(
 }
 
 /// The request that creates a conversation.
-fn create_request(plan: &Workload, size: usize, index: usize) -> Operation {
+fn create_request(plan: &Workload, size: usize, index: usize) -> Request {
     let members = plan.members(size, index);
     let client_id = plan.creation_id(size, index);
     if size == 2 {
-        return Operation::Send(SendMessage {
+        return Request::Send(build!(SendMessage {
             target: Target::User(user_name(members[1])),
             client_id,
-            body: "bench".into(),
-            content_type: None,
-            ttl_ms: None,
-        });
+            body: "bench".into()
+        }));
     }
     group_of(&members[1..], client_id)
 }
 
 /// The request that creates a group of the caller and `others`.
-pub(crate) fn group_of(others: &[usize], client_id: CompactString) -> Operation {
-    Operation::CreateConversation(CreateConversation {
+pub(crate) fn group_of(others: &[usize], client_id: CompactString) -> Request {
+    Request::CreateConversation(build!(CreateConversation {
         kind: ConversationKind::Group,
         members: others.iter().map(|user| user_name(*user)).collect(),
-        name: None,
-        retention: None,
-        client_id,
-    })
+        client_id
+    }))
 }
 
 /// Creates a conversation unless it exists, and returns its ID.
@@ -104,12 +102,12 @@ pub(crate) fn group_of(others: &[usize], client_id: CompactString) -> Operation 
 /// A node rejects the request, or none responds in time.
 pub(crate) async fn create_conversation(
     session: &Session,
-    request: &Operation,
+    request: &Request,
 ) -> anyhow::Result<CompactString> {
     let response = session.retry(request, CREATE_TIMEOUT).await;
     match response.context("cannot create a conversation")? {
-        OkBody::Sent(sent) => Ok(sent.conversation),
-        OkBody::Created(created) => Ok(created.conversation),
+        Response::Sent(sent) => Ok(sent.conversation),
+        Response::Created(created) => Ok(created.conversation),
         _ => bail!("cannot create a conversation: unexpected response type"),
     }
 }

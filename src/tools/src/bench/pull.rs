@@ -12,8 +12,7 @@ use rand::rngs::SmallRng;
 use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use roost_client::ClientError;
-use roost_client::protocol::request::{Pull, SendMessage};
-use roost_client::protocol::{ItemContent, OkBody, Operation, Target};
+use roost_client::protocol::{ItemContent, Pull, Request, Response, SendMessage, Target, build};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -110,13 +109,11 @@ async fn fill(plan: &Workload, sessions: &[Arc<Session>]) -> anyhow::Result<()> 
     let ids: Vec<_> = stream::iter(creations).buffered(FILL_CONCURRENCY).try_collect().await?;
     let sending = ids.iter().zip(&groups).enumerate().map(|(index, (id, members))| async move {
         for count in 1..=MESSAGES_PER_GROUP {
-            let send = Operation::Send(SendMessage {
+            let send = Request::Send(build!(SendMessage {
                 target: Target::Conversation(id.clone()),
                 client_id: plan.client_id_for("fill", index, count as u64),
-                body: plan.body(&mut SmallRng::seed_from_u64(count as u64)),
-                content_type: None,
-                ttl_ms: None,
-            });
+                body: plan.body(&mut SmallRng::seed_from_u64(count as u64))
+            }));
             let sent = sessions[members[0]].retry(&send, CREATE_TIMEOUT).await;
             sent.context("a queue could not be filled")?;
         }
@@ -128,9 +125,9 @@ async fn fill(plan: &Workload, sessions: &[Arc<Session>]) -> anyhow::Result<()> 
 /// Finds each queue's tail with a linearizable read.
 async fn find_tails(sessions: Vec<Arc<Session>>) -> anyhow::Result<Vec<Queue>> {
     let tail_reads = sessions.into_iter().map(|session| async move {
-        let pull = Pull { limit: Some(1), linearizable: true, ..Pull::default() };
-        match session.retry(&Operation::Pull(pull), CREATE_TIMEOUT).await? {
-            OkBody::Page(page) => Ok(Queue { session, tail: page.tail }),
+        let pull = build!(Pull { limit: Some(1), linearizable: true });
+        match session.retry(&Request::Pull(pull), CREATE_TIMEOUT).await? {
+            Response::QueuePage(page) => Ok(Queue { session, tail: page.tail }),
             _ => Err(ClientError::Protocol("unexpected response type".into()).into()),
         }
     });
@@ -151,8 +148,8 @@ async fn pull_loop(
         }
         let queue = &queues[rng.random_range(0..queues.len())];
         let after = queue.tail.saturating_sub(ITEMS as u64);
-        let pull = Pull { after, limit: Some(ITEMS as u32), ..Pull::default() };
-        match queue.session.ask(&Operation::Pull(pull)).await {
+        let pull = build!(Pull { after, limit: Some(ITEMS as u32) });
+        match queue.session.ask(&Request::Pull(pull)).await {
             Ok(answer) => {
                 let ended = Instant::now();
                 tally.all += 1;
@@ -174,8 +171,8 @@ async fn pull_loop(
     }
 }
 
-fn messages(answer: &OkBody) -> usize {
-    let OkBody::Page(page) = answer else { return 0 };
+fn messages(answer: &Response) -> usize {
+    let Response::QueuePage(page) = answer else { return 0 };
     page.items.iter().filter(|item| matches!(item.content, ItemContent::Message { .. })).count()
 }
 

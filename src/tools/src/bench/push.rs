@@ -11,8 +11,9 @@ use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use roost_client::protocol::limits::MAX_WINDOW;
-use roost_client::protocol::request::{Ack, SendMessage};
-use roost_client::protocol::{Body, CompactString, ItemContent, OkBody, Operation, Push, Target};
+use roost_client::protocol::{
+    Ack, Body, CompactString, ItemContent, Push, Request, Response, SendMessage, Target, build,
+};
 use roost_client::{ClientError, Pushes};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
@@ -134,7 +135,7 @@ impl Pair {
         let client_id = stage.plan.client_id_for("push", index, 0);
         let first = send(to, client_id, "bench".into());
         let response = sender.retry(&first, CREATE_TIMEOUT).await;
-        let OkBody::Sent(sent) = response.context("cannot create a conversation")? else {
+        let Response::Sent(sent) = response.context("cannot create a conversation")? else {
             bail!("unexpected response type");
         };
         let spec = SessionSpec {
@@ -223,8 +224,8 @@ impl Pair {
     }
 }
 
-fn send(target: Target, client_id: CompactString, body: Body) -> Operation {
-    Operation::Send(SendMessage { target, client_id, body, content_type: None, ttl_ms: None })
+fn send(target: Target, client_id: CompactString, body: Body) -> Request {
+    Request::Send(build!(SendMessage { target, client_id, body }))
 }
 
 /// Timestamps pushes, and acknowledges them periodically.
@@ -245,9 +246,9 @@ async fn receive(session: Session, mut pushes: Pushes, arrivals: mpsc::Sender<Ar
             acknowledged = newest;
             let session = session.clone();
             // If this fails, a later acknowledgement covers it.
-            tokio::spawn(
-                async move { drop(session.ask(&Operation::Ack(Ack { seq: newest })).await) },
-            );
+            tokio::spawn(async move {
+                drop(session.ask(&Request::Ack(build!(Ack { seq: newest }))).await)
+            });
         }
     }
 }

@@ -14,9 +14,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rand_distr::{Distribution as _, Zipf};
 use roost_api::search::SearchRequest;
 use roost_client::ClientError;
-use roost_client::protocol::added::SearchPage;
-use roost_client::protocol::request::SendMessage;
-use roost_client::protocol::{CompactString, Operation, Target};
+use roost_client::protocol::{CompactString, Request, SearchPage, SendMessage, Target, build};
 use serde_json::{Value, json};
 use tokio::time::{sleep, sleep_until};
 
@@ -141,13 +139,11 @@ impl Searcher<'_> {
         let mut rng = SmallRng::seed_from_u64(count as u64);
         let words: Vec<String> = (0..WORDS).map(|_| word(&mut rng)).collect();
         let (session, id) = &self.groups[count % self.groups.len()];
-        let send = Operation::Send(SendMessage {
+        let send = Request::Send(build!(SendMessage {
             target: Target::Conversation(id.clone()),
             client_id: self.stage.plan.client_id_for("find", 0, count as u64 + 1),
-            body: format!("{} {marker}", words.join(" ")).into(),
-            content_type: None,
-            ttl_ms: None,
-        });
+            body: format!("{} {marker}", words.join(" ")).into()
+        }));
         session.retry(&send, CREATE_TIMEOUT).await.map(drop)
     }
 

@@ -9,8 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
-use roost_client::protocol::request::SendMessage;
-use roost_client::protocol::{CompactString, Operation, Target};
+use roost_client::protocol::{CompactString, Request, SendMessage, Target, build};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -94,14 +93,12 @@ impl Senders {
         conversation: &CompactString,
         client_id: CompactString,
         rng: &mut SmallRng,
-    ) -> Operation {
-        Operation::Send(SendMessage {
+    ) -> Request {
+        Request::Send(build!(SendMessage {
             target: Target::Conversation(conversation.clone()),
             client_id,
-            body: self.plan.body(rng),
-            content_type: None,
-            ttl_ms: None,
-        })
+            body: self.plan.body(rng)
+        }))
     }
 
     /// Runs concurrent senders, one send in flight each, until the window ends.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use roost_client::protocol::{CompactString, OkBody, Operation};
+use roost_client::protocol::{CompactString, Request, Response};
 use roost_client::{
     ClientError, ConnectOptions, Connection, Endpoint, PendingReply, Pushes, QuicSocket, Transport,
     Trust,
@@ -133,7 +133,7 @@ impl Session {
     ///
     /// # Errors
     /// The connection's error.
-    pub(crate) async fn ask(&self, operation: &Operation) -> Result<OkBody, ClientError> {
+    pub(crate) async fn ask(&self, operation: &Request) -> Result<Response, ClientError> {
         if let Some(backend) = &self.nodes.backend
             && let Some(answer) = backend.ask(&self.options.endpoint, &self.user, operation).await
         {
@@ -148,7 +148,7 @@ impl Session {
     /// The connection's error.
     pub(crate) fn try_submit(
         &self,
-        operation: &Operation,
+        operation: &Request,
     ) -> Result<Option<PendingReply>, ClientError> {
         match self.nodes.backend {
             Some(_) => Ok(None),
@@ -162,9 +162,9 @@ impl Session {
     /// A permanent error, or the last one before the timeout.
     pub(crate) async fn retry(
         &self,
-        operation: &Operation,
+        operation: &Request,
         max_wait: Duration,
-    ) -> Result<OkBody, ClientError> {
+    ) -> Result<Response, ClientError> {
         let deadline = tokio::time::Instant::now() + max_wait;
         loop {
             match self.ask(operation).await {

@@ -3,7 +3,7 @@
 use clap::Args;
 use reqwest::Method;
 use roost_api::conversations::{CONVERSATION_PATH, ChangeRequest};
-use roost_protocol::current::{Allowed, Permission};
+use roost_protocol::{Allowed, Permission};
 use roost_storage::model::{ConversationId, UserId};
 
 use crate::output::{name, say};

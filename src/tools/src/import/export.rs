@@ -19,11 +19,11 @@ use roost_api::imports::{
     MAX_IMPORT_ENTRIES, export_key,
 };
 use roost_config::path_parser;
-use roost_protocol::build;
-use roost_protocol::current::{Contact, ConversationKind, Retention};
+use roost_protocol::{Contact, ConversationKind, Retention};
+use roost_storage::files::FileId;
 use roost_storage::imports::never_exported;
 use roost_storage::limits::MAX_ID_BYTES;
-use roost_storage::model::{ConversationId, FileId};
+use roost_storage::model::ConversationId;
 use serde_json::{Value, json};
 
 use self::numbers::Numbers;
@@ -406,7 +406,7 @@ impl Exporter<'_> {
         while let Some((user, relations)) = all.next().await {
             for it in relations? {
                 let asked = it.contact == Some(Contact::Asked);
-                let it = build!(ImportRelation {
+                let it = ImportRelation {
                     user: user.clone(),
                     other: it.user.into(),
                     contact: it.contact == Some(Contact::Yes),
@@ -414,7 +414,7 @@ impl Exporter<'_> {
                     text: it.text.filter(|_| asked).map(Into::into),
                     remark: it.remark.map(Into::into),
                     blocked: it.blocked,
-                });
+                };
                 if it.contact || asked || it.blocked || it.remark.is_some() {
                     self.counts.relations += 1;
                     self.line("relation", [json!(it)])?;

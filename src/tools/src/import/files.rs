@@ -8,9 +8,9 @@ use anyhow::Context as _;
 use data_encoding::HEXLOWER;
 use roost_api::files::FILE_PATH;
 use roost_api::imports::ExportedFile;
-use roost_protocol::current::Attachment;
-use roost_storage::limits::{FILE_OVERHEAD_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES};
-use roost_storage::model::{FileId, PICTURE_PREFIX};
+use roost_protocol::Attachment;
+use roost_storage::files::{FILE_OVERHEAD_BYTES, FileId, MAX_FILE_NAME_BYTES, PICTURE_PREFIX};
+use roost_storage::messages::MAX_CONTENT_TYPE_BYTES;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 

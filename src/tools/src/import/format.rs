@@ -12,14 +12,13 @@ use roost_api::imports::{
     ImportRestrictions, ImportSource, ImportUser, MAX_IMPORT_ENTRIES,
 };
 use roost_config::quote::excerpt;
-use roost_protocol::build;
-use roost_protocol::current::{ConversationKind, Joining, Past, Profile, Retention, Who};
-use roost_storage::limits::{
-    MAX_BANNED, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_CONVERSATION_KEY_BYTES,
-    MAX_FILES_PER_MESSAGE, MAX_GREETING_BYTES, MAX_MENTIONS, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
-    MAX_TTL_MS,
-};
-use roost_storage::model::{DeviceId, FileId};
+use roost_protocol::{ConversationKind, Joining, Past, Profile, Retention, Who, build};
+use roost_storage::conversations::{MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
+use roost_storage::files::{FileId, MAX_FILES_PER_MESSAGE};
+use roost_storage::members::MAX_BANNED;
+use roost_storage::messages::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_TTL_MS};
+use roost_storage::model::DeviceId;
+use roost_storage::relations::MAX_GREETING_BYTES;
 use serde::{Deserialize, Serialize};
 
 use super::fields::{
@@ -227,7 +226,7 @@ impl Context {
                 |it: &String| it.len() == 32 && it.bytes().all(|it| it.is_ascii_hexdigit());
             Ok(text.filter(is_hash).ok_or("is not 32 hexadecimal digits")?.to_ascii_lowercase())
         };
-        let mut it = build!(ImportRestrictions {
+        let mut it = ImportRestrictions {
             suspended: f.or_default("suspended", flag),
             signed_out_at_ms: f.or_default("signed_out_at_ms", moment),
             signed_out_devices: f.or_default("signed_out_devices", devices),
@@ -236,8 +235,8 @@ impl Context {
                 .or_else(|| f.has_suspect_field(&["quota"]).then_some(0)),
             deleted_at_ms: f.or_default("deleted_at_ms", moment),
             stand_in: f.or_default("stand_in", flag),
-            account: f.optional("account", account)
-        });
+            account: f.optional("account", account),
+        };
         let may_stand_in = it.deleted_at_ms.is_some() && id.starts_with(STAND_IN_PREFIX);
         f.check(
             !it.stand_in || may_stand_in,
@@ -249,7 +248,10 @@ impl Context {
             f.has_suspect_field(&["susp", "delet", "signed_out", "stand_in", "account"]);
         it.file_quota.take_if(|_| it.deleted_at_ms.is_some());
         it.account.take_if(|_| it.deleted_at_ms.is_some());
-        UserLine { user: build!(ImportUser { id, profile, restrictions: it }), picture }
+        UserLine {
+            user: ImportUser { id, profile, restrictions: it, ..Default::default() },
+            picture,
+        }
     }
 
     fn conversation(&self, f: &mut Fields<'_>, id: &str) -> ConversationLine {
@@ -259,7 +261,7 @@ impl Context {
         users.sort();
         let ((address, mut picture), terms) =
             (self.picture(f), f.partial("terms", |json| object(json, terms)));
-        let mut it = build!(ImportDescription {
+        let mut it = ImportDescription {
             created_at_ms: f.or_default("created_at_ms", |json| self.past(json)),
             name: f.optional("name", text(MAX_NAME_BYTES)),
             picture: address,
@@ -268,7 +270,8 @@ impl Context {
             retention: f.or_default("retention", retention),
             banned: f.users("banned", MAX_BANNED),
             label: label(f),
-        });
+            ..Default::default()
+        };
         if terms.is_none() && f.has_suspect_field(&["term", "histor"]) {
             it.terms = read_only();
             it.terms.history = Some(Past::Joined);
@@ -309,7 +312,7 @@ impl Context {
             users.clear();
         }
         let key = has_key.then(|| format!("{}{id}", self.prefix));
-        let source = build!(ImportSource { kind: kind.unwrap_or_default(), key, users });
+        let source = ImportSource { kind: kind.unwrap_or_default(), key, users };
         let mut line = ConversationLine { source, description: it, picture, readers: None };
         if is_direct && line.source.users.len() != 2 {
             line.archive(format!("{}{id}", self.prefix));
@@ -319,7 +322,7 @@ impl Context {
 
     fn member(&self, f: &mut Fields<'_>) -> MemberLine {
         let mentions_only = f.or_default("mentions_only", flag);
-        let mut member = build!(ImportMember {
+        let mut member = ImportMember {
             user: f.required("user", user),
             role: f.or_default("role", word("`owner`, `admin` or `member`")),
             joined_at_ms: f.or_default("joined_at_ms", |json| self.past(json)),
@@ -331,7 +334,8 @@ impl Context {
             marked_unread: f.or_default("marked_unread", flag),
             left: f.or_default("left", flag),
             label: label(f),
-        });
+            ..Default::default()
+        };
         let (read, read_at_ms) =
             (f.optional("read", id), f.optional("read_at_ms", |json| self.past(json)));
         f.check(
@@ -359,15 +363,15 @@ impl Context {
             "is for `system` messages that are not `silent`",
         );
         let (body, body_base64) = body(f);
-        let message = build!(ImportMessage {
+        let message = ImportMessage {
             sender: match system {
                 true => f.optional("sender", user).unwrap_or_else(|| "system".to_owned()),
                 false => f.required("sender", user),
             },
             client_id: f.optional("client_id", id).unwrap_or_else(|| own.clone()),
-            at_ms: f.required("at_ms", |json| Some(self.past(json)?)
-                .filter(|ms| *ms > 0)
-                .ok_or_else(|| "is 0".to_owned())),
+            at_ms: f.required("at_ms", |json| {
+                Some(self.past(json)?).filter(|ms| *ms > 0).ok_or_else(|| "is 0".to_owned())
+            }),
             body,
             body_base64,
             content_type: f.optional("content_type", text(MAX_CONTENT_TYPE_BYTES)),
@@ -381,7 +385,8 @@ impl Context {
             edited_at_ms: f.optional("edited_at_ms", |json| self.past(json)).filter(|ms| *ms > 0),
             expires_at_ms: f.optional("expires_at_ms", time).filter(|ms| *ms > 0),
             reactions: f.partial("reactions", reactions).unwrap_or_default(),
-        });
+            ..Default::default()
+        };
         if let Some(ends_ms) = message.expires_at_ms.filter(|_| message.at_ms > 0) {
             let fits = (1..=MAX_TTL_MS).contains(&ends_ms.saturating_sub(message.at_ms));
             f.check(fits, "expires_at_ms", "is not within ten years after `at_ms`");
@@ -406,7 +411,7 @@ impl Context {
 }
 
 fn relation(f: &mut Fields<'_>) -> ImportRelation {
-    let it = build!(ImportRelation {
+    let it = ImportRelation {
         user: f.required("user", user),
         other: f.required("other", user),
         contact: f.or_default("contact", flag),
@@ -414,7 +419,7 @@ fn relation(f: &mut Fields<'_>) -> ImportRelation {
         text: f.optional("text", text(MAX_GREETING_BYTES)),
         remark: f.optional("remark", text(MAX_NAME_BYTES)),
         blocked: f.or_default("blocked", flag) || f.has_suspect_field(&["block"]),
-    });
+    };
     f.check(it.user != it.other || it.user.is_empty(), "other", "is the user itself");
     f.refuse_if_bad("other");
     it

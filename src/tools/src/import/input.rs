@@ -3,12 +3,11 @@
 //! A sort key begins with a [`Section`]. A conversation's keys continue with the length of its ID,
 //! the ID and a [`Part`]. A record is a line number and a value.
 
-use std::collections::HashSet;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use quick_cache::unsync::Cache;
 use roost_api::imports::ImportRelation;
-use roost_protocol::build;
 
 use super::findings::{Findings, SKIPPED_FIELDS, SKIPPED_LINES, SKIPPED_MEMBERS, SKIPPED_MESSAGES};
 use super::format::{Context, Line, MessageLine};
@@ -82,13 +81,19 @@ pub(super) struct Input {
     pub(super) messages: u64,
     pub(super) progress: Progress,
     pub(super) context: Context,
-    named: HashSet<String>,
+    named: Cache<String, ()>,
 }
 
 impl Input {
     pub(super) fn new(context: Context) -> anyhow::Result<Self> {
         let progress = Progress::new("reading", 0);
-        Ok(Self { sorter: Sorter::new()?, messages: 0, progress, context, named: HashSet::new() })
+        Ok(Self {
+            sorter: Sorter::new()?,
+            messages: 0,
+            progress,
+            context,
+            named: Cache::new(USER_CACHE_CAPACITY),
+        })
     }
 
     /// Reads a file, or standard input.
@@ -155,11 +160,12 @@ impl Input {
             Some(Line::Relation(mut it)) => {
                 self.name([&it.user, &it.other])?;
                 if std::mem::take(&mut it.blocked) {
-                    let block = build!(ImportRelation {
+                    let block = ImportRelation {
                         user: it.user.clone(),
                         other: it.other.clone(),
-                        blocked: true
-                    });
+                        blocked: true,
+                        ..Default::default()
+                    };
                     self.sorter.push(
                         &[&[Section::Relations as u8, 1], it.user.as_bytes()],
                         &(line, block),
@@ -220,12 +226,9 @@ impl Input {
     }
 
     fn name<'a>(&mut self, users: impl IntoIterator<Item = &'a String>) -> anyhow::Result<()> {
-        if self.named.len() >= USER_CACHE_CAPACITY {
-            self.named.clear();
-        }
         for user in users {
-            if !self.named.contains(user) {
-                self.named.insert(user.clone());
+            if self.named.get(user).is_none() {
+                self.named.insert(user.clone(), ());
                 self.sorter.push(&[&[Section::Named as u8], user.as_bytes()], user)?;
             }
         }

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
 use roost_api::imports::{ImportRelation, ImportStage, ImportState, MAX_IMPORT_ENTRIES};
-use roost_protocol::current::{Contact, Relation};
+use roost_protocol::{Contact, Relation};
 
 use super::findings::Findings;
 use super::nodes::Nodes;

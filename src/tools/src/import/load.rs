@@ -9,7 +9,6 @@ use roost_api::imports::{
     IMPORTS_PATH, ImportMember, ImportPart, ImportRelation, ImportRequest, ImportStage,
     ImportStates, ImportUser, MAX_IMPORT_ENTRIES,
 };
-use roost_protocol::build;
 use roost_storage::imports::{MAX_STEP_MEMBERS, MAX_STEP_MESSAGES, MAX_STEP_REACTIONS};
 use tokio::time::{Instant, sleep_until};
 
@@ -145,8 +144,10 @@ impl Loader<'_> {
         let is_deleted =
             self.nodes.users(&[owner.to_owned()]).await?[0].restrictions.deleted_at_ms.is_some();
         let id = if is_deleted { "system" } else { owner }.to_owned();
-        let users = vec![build!(ImportUser { id: id.clone() })];
-        self.nodes.post::<ImportStates>(IMPORTS_PATH, &build!(ImportRequest { users })).await?;
+        let users = vec![ImportUser { id: id.clone(), ..Default::default() }];
+        self.nodes
+            .post::<ImportStates>(IMPORTS_PATH, &ImportRequest { users, ..Default::default() })
+            .await?;
         self.owners.insert(owner.to_owned(), id.clone());
         Ok(id)
     }
@@ -217,14 +218,15 @@ impl Loader<'_> {
         let (parts, source) = (&mut self.request.conversations, &head.conversation.source);
         if parts.last().is_none_or(|part| part.source != *source) {
             let hash = format!("{:x}", at.hash);
-            parts.push(build!(ImportPart {
+            parts.push(ImportPart {
                 source: source.clone(),
                 after: at.messages,
                 adopt: at.adopts.is_some() && self.adopted.replace(head.line) != Some(head.line),
                 restrictions_hash: at.adopts.clone(),
                 after_hash: hash.clone(),
-                hash
-            }));
+                hash,
+                ..Default::default()
+            });
         }
         Ok(parts.last_mut().expect("there is one now"))
     }

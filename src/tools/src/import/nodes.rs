@@ -15,8 +15,7 @@ use roost_api::imports::{
     ImportLookup, ImportRequest, ImportSource, ImportState, ImportStates, ImportUserFacts,
     MAX_IMPORT_ENTRIES,
 };
-use roost_protocol::build;
-use roost_protocol::current::Relation;
+use roost_protocol::Relation;
 use roost_storage::limits::MAX_PAGE;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -108,7 +107,7 @@ impl Nodes {
     }
 
     pub(super) async fn space_for(&self, bytes: u64) -> anyhow::Result<ImportFacts> {
-        self.look_up(build!(ImportLookup { bytes })).await
+        self.look_up(ImportLookup { bytes, ..Default::default() }).await
     }
 
     /// A number that every deletion of a user changes.
@@ -134,7 +133,7 @@ impl Nodes {
 
     /// Looks up at most [`MAX_IMPORT_ENTRIES`] users.
     pub(super) async fn users(&self, users: &[String]) -> anyhow::Result<Vec<ImportUserFacts>> {
-        Ok(self.look_up(build!(ImportLookup { users: users.to_vec() })).await?.users)
+        Ok(self.look_up(ImportLookup { users: users.to_vec(), ..Default::default() }).await?.users)
     }
 
     /// The next conversations of a plan, with their states.
@@ -144,13 +143,15 @@ impl Nodes {
     ) -> anyhow::Result<Option<Vec<(Head, ImportState)>>> {
         let Some(heads) = heads.chunk::<Head>(MAX_IMPORT_ENTRIES)? else { return Ok(None) };
         let conversations = heads.iter().map(|head| head.conversation.source.clone()).collect();
-        let states = self.look_up(build!(ImportLookup { conversations })).await?.conversations;
+        let states =
+            self.look_up(ImportLookup { conversations, ..Default::default() }).await?.conversations;
         Ok(Some(heads.into_iter().zip(states).collect()))
     }
 
     /// Deletes an import that nobody has used. With an outdated [ID counter](Self::id_counter), it does nothing.
     pub(super) async fn cancel(&self, id: &str, if_id_counter: Option<u64>) -> anyhow::Result<()> {
-        let request = build!(ImportRequest { discard: vec![id.to_owned()], if_id_counter });
+        let request =
+            ImportRequest { discard: vec![id.to_owned()], if_id_counter, ..Default::default() };
         match self.post::<IgnoredAny>(IMPORTS_PATH, &request).await {
             Err(why) if !why.downcast_ref().is_some_and(ApiError::is_not_found) => Err(why),
             _ => Ok(()),
@@ -200,8 +201,9 @@ impl Nodes {
         let (mut all, mut after, deadline) =
             (BTreeSet::new(), Some(String::new()), Instant::now() + RETRY_TIMEOUT);
         while after.is_some() {
-            let page =
-                self.look_up(build!(ImportLookup { restricted_after: after.clone() })).await?;
+            let page = self
+                .look_up(ImportLookup { restricted_after: after.clone(), ..Default::default() })
+                .await?;
             if page.deleting_users {
                 ensure!(
                     Instant::now() < deadline,
@@ -267,11 +269,12 @@ impl Nodes {
     ) -> anyhow::Result<Vec<Relation>> {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let lookup = build!(ImportLookup {
+            let lookup = ImportLookup {
                 relations_of: Some(user.to_owned()),
                 relations_after: after,
-                only_imported
-            });
+                only_imported,
+                ..Default::default()
+            };
             let page =
                 self.look_up(lookup).await?.relations.context("invalid response from the node")?;
             all.extend(page.relations);

@@ -7,8 +7,7 @@ use roost_api::files::{FILES_PATH, FilesPage};
 use roost_api::imports::{
     ImportRestrictions, ImportStage, ImportUser, ImportUserFacts, MAX_IMPORT_ENTRIES,
 };
-use roost_protocol::build;
-use roost_protocol::current::Profile;
+use roost_protocol::Profile;
 
 use super::files::{LocalFile, name_size_hash};
 use super::findings::{
@@ -243,7 +242,7 @@ impl Pending {
                 let has_none =
                     facts.profile == Profile::default() && facts.imported_profile.is_none();
                 let sets_profile = if options.hold {
-                    it.user.restrictions = build!(ImportRestrictions { file_quota });
+                    it.user.restrictions = ImportRestrictions { file_quota, ..Default::default() };
                     false
                 } else if stand_in {
                     self.last.push(it.user);
@@ -282,8 +281,13 @@ impl Pending {
                     it.user.restrictions.file_quota.take_if(|bytes| *bytes < facts.free_bytes)
                     && !options.hold
                 {
-                    let restrictions = build!(ImportRestrictions { file_quota: Some(bytes) });
-                    self.last.push(build!(ImportUser { id: it.user.id.clone(), restrictions }));
+                    let restrictions =
+                        ImportRestrictions { file_quota: Some(bytes), ..Default::default() };
+                    self.last.push(ImportUser {
+                        id: it.user.id.clone(),
+                        restrictions,
+                        ..Default::default()
+                    });
                 }
                 if !sets_profile {
                     (it.user.profile, it.picture) = Default::default();

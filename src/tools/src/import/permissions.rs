@@ -1,8 +1,7 @@
 //! Parses a conversation's permissions and labels. Where the input is unreliable, they become stricter.
 
-use roost_protocol::build;
-use roost_protocol::current::{Allowed, Past, Permission, Terms, Who};
 use roost_protocol::limits::{MAX_LABEL_BYTES, MAX_SLOW_MS};
+use roost_protocol::{Allowed, Past, Permission, Terms, Who, build};
 
 use super::fields::{Fields, flag, text, whole, word};
 

@@ -1,9 +1,8 @@
 //! Parses and limits the `reactions` field of a message line.
 
 use roost_api::imports::ImportReaction;
-use roost_protocol::build;
 use roost_storage::imports::MAX_STEP_REACTIONS;
-use roost_storage::limits::{MAX_REACTION_BYTES, MAX_REACTIONS};
+use roost_storage::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS};
 
 use super::fields::{Fields, Partial, key, list, object, user, within};
 
@@ -13,10 +12,10 @@ pub(super) fn reactions(json: &str) -> Partial<Vec<ImportReaction>> {
         f.check(f.has("user") || f.has("users"), "users", "is missing");
         let mut users = f.users("users", MAX_STEP_REACTIONS);
         users.extend(f.optional("user", user));
-        build!(ImportReaction {
+        ImportReaction {
             reaction: f.required("reaction", |json| key(json, MAX_REACTION_BYTES)),
-            users
-        })
+            users,
+        }
     };
     let mut all: Vec<ImportReaction> = Vec::new();
     let (entries, mut problems) = list(json, MAX_STEP_REACTIONS, |json| object(json, entry));

@@ -7,7 +7,7 @@ use anyhow::{bail, ensure};
 use roost_api::imports::{
     ExportedMessage, ImportDescription, ImportMember, ImportStage, ImportState, MAX_IMPORT_ENTRIES,
 };
-use roost_protocol::current::Retention;
+use roost_protocol::Retention;
 use serde::{Deserialize, Serialize};
 
 use super::files::LocalFile;

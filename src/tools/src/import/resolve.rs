@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use roost_api::imports::{ImportMember, ImportMessage};
-use roost_protocol::current::{Past, Retention, Role};
-use roost_protocol::{CompactString, build};
-use roost_storage::limits::{MAX_MEMBERS, MAX_MENTIONS_KEPT, MAX_PINNED};
-use roost_storage::messages::MAX_OWN_UNREAD;
+use roost_protocol::{CompactString, Past, Retention, Role};
+use roost_storage::conversations::MAX_PINNED;
+use roost_storage::members::MAX_MEMBERS;
+use roost_storage::messages::{MAX_MENTIONS_KEPT, MAX_OWN_UNREAD};
 use sha2::{Digest as _, Sha256};
 
 use super::files::LocalFile;
@@ -394,12 +394,13 @@ impl<'a, 'b> Resolver<'a, 'b> {
             it.cleared_to = newest;
         }
         if it.left {
-            return build!(ImportMember {
+            return ImportMember {
                 user: it.user,
                 left: true,
                 muted_until_ms: it.muted_until_ms,
-                cleared_to: it.cleared_to
-            });
+                cleared_to: it.cleared_to,
+                ..Default::default()
+            };
         }
         let hides_past = self.head.conversation.description.terms.history == Some(Past::Joined);
         let before = match given.joined_after {
@@ -442,11 +443,12 @@ impl<'a, 'b> Resolver<'a, 'b> {
             self.add_member(line, member)?;
         }
         for user in lacking {
-            let member = build!(ImportMember {
+            let member = ImportMember {
                 user,
                 joined_at_ms: self.earliest_ms,
-                read: self.head.messages
-            });
+                read: self.head.messages,
+                ..Default::default()
+            };
             self.add_member(self.head.line, member)?;
         }
         if self.head.members == 0 {

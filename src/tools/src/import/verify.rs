@@ -7,8 +7,7 @@ use roost_api::imports::{
     ExportPage, ExportedFile, ExportedMessage, ImportMember, ImportRelation, ImportStage,
     ImportState, MAX_IMPORT_ENTRIES,
 };
-use roost_protocol::build;
-use roost_protocol::current::{Contact, Relation, Retention};
+use roost_protocol::{Contact, Relation, Retention};
 use serde::Serialize;
 use serde_json::json;
 
@@ -278,9 +277,11 @@ impl Verifier<'_> {
             (self.plan.bodies.read(head.members_offset), self.context.now_ms());
         for _ in 0..head.members {
             let (line, mut expected): (u64, ImportMember) = body.expect()?;
-            let unrecorded = expected
-                .left
-                .then(|| build!(ImportMember { user: expected.user.clone(), left: true }));
+            let unrecorded = expected.left.then(|| ImportMember {
+                user: expected.user.clone(),
+                left: true,
+                ..Default::default()
+            });
             let Some(mut found) =
                 all.remove(&expected.user).or(unrecorded).filter(|it| expected.left || !it.left)
             else {

@@ -6,10 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use roost_storage::limits::{
-    MAX_DATA_BYTES, MAX_ID_BYTES, MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_MENTIONS, MAX_REACTION_BYTES,
-    MAX_REACTIONS,
-};
+use roost_storage::limits::MAX_ID_BYTES;
+use roost_storage::messages::{MAX_DATA_BYTES, MAX_MENTIONS};
+use roost_storage::reactions::{MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_REACTION_BYTES, MAX_REACTIONS};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 

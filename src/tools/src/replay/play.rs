@@ -14,12 +14,11 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use reqwest::Method;
 use roost_api::conversations::{
-    CONVERSATIONS_PATH, MEMBER_PATH, MESSAGES_PATH, NewConversation, NewMessage,
+    CONVERSATIONS_PATH, CreateRequest, MEMBER_PATH, MESSAGES_PATH, SendRequest,
 };
 use roost_api::users::REQUESTS_PATH;
-use roost_protocol::ConversationKind;
-use roost_protocol::reply::{Created, Sent};
-use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
+use roost_protocol::{ConversationKind, Created, Sent};
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
@@ -159,7 +158,7 @@ impl Player {
             let client_id = format!("{}-{}", self.prefix, trace_message.line);
             let sender = &self.trace.users[trace_message.user as usize];
             let added = FullSizeFields::to(&self.trace, day, index);
-            let json = json(&NewMessage {
+            let json = json(&SendRequest {
                 sender: Some(sender.as_str().into()),
                 client_id: client_id.into(),
                 body: Some(self.trace.text(trace_message).to_owned()),
@@ -169,7 +168,7 @@ impl Player {
                     .map(|(key, value)| (key.into(), value.into()))
                     .collect(),
                 mentions: added.mentions().map(Into::into).collect(),
-                ..NewMessage::default()
+                ..SendRequest::default()
             })?;
             let started = Instant::now();
             let response = self
@@ -232,17 +231,13 @@ impl Player {
     async fn create_group(&self, node: usize, index: usize, day: &Day) -> anyhow::Result<String> {
         let mut names = day.members.iter().map(|user| self.trace.users[*user as usize].as_str());
         let owner = names.next().context("a day without speakers")?;
-        let group = NewConversation {
+        let group = CreateRequest {
             owner: Some(owner.into()),
             kind: ConversationKind::Group,
             members: names.by_ref().take(MAX_INITIAL_MEMBERS).map(Into::into).collect(),
             name: Some(day.name.as_str().into()),
-            retention: None,
             client_id: Some(format!("{}-day-{index}", self.prefix).into()),
-            key: None,
-            picture: None,
-            data: Default::default(),
-            terms: Default::default(),
+            ..CreateRequest::default()
         };
         let deadline = Instant::now() + self.ack_timeout;
         let path = CONVERSATIONS_PATH;

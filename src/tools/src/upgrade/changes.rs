@@ -6,7 +6,7 @@ use reqwest::Method;
 use roost_api::backups::BACKUPS_PATH;
 use roost_api::filter::FILTER_PATH;
 use roost_api::policies::{POLICIES_PATH, PolicySet};
-use roost_config::{ExtraSettings, NodeConfig};
+use roost_config::NodeConfig;
 use roost_storage::version;
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -153,11 +153,11 @@ pub(super) async fn show_for_cluster(answers: &[Answer], target: &Target) {
 }
 
 /// Prints the changes, if an older build ran last in this node's data folder. It asks that node, which may still run.
-pub async fn show_for_node(config: &NodeConfig, extra: &ExtraSettings) {
+pub async fn show_for_node(config: &NodeConfig) {
     if last_known_rules(&config.data).is_some_and(|known| known < version::SAFE_DEFAULTS) {
         let folders = Folders { data: Some(config.data.clone()), keys: None };
         let target = Target { folders, addr: Vec::new(), token: None };
-        let has_metrics_port = extra.metrics_listen.is_some();
+        let has_metrics_port = config.metrics_listen.is_some();
         Settings { has_metrics_port, ..Settings::read(target.api()).await }.show();
     }
 }

@@ -15,7 +15,6 @@ mod compaction;
 mod blobs;
 mod keyspaces;
 mod unchecked;
-#[doc(hidden)]
 pub mod testing;
 
 use std::collections::BTreeMap;

@@ -54,7 +54,6 @@ impl MemoryEngine {
     }
 
     /// An empty engine that the cold tier treats like sled.
-    #[doc(hidden)]
     pub fn with_copy() -> Self {
         Self { needs_copy: true, ..Self::default() }
     }

@@ -162,7 +162,6 @@ impl<'a> ChangeRef<'a> {
 
 /// What [`Engine::compact`] is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Goal {
     /// Returning the disk space that costs few writes.
     Routine,
@@ -174,7 +173,6 @@ pub enum Goal {
 
 /// The result of one step of [`Engine::compact`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Compacted {
     /// The next step starts at this key.
     UpTo(Vec<u8>),

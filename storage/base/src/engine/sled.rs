@@ -157,7 +157,6 @@ impl SledEngine {
     }
 
     /// Whether this process has a database open. If it exits now, the next start rebuilds that.
-    #[doc(hidden)]
     pub fn is_any_open() -> bool {
         OPEN_DATABASES.load(Ordering::SeqCst) > 0
     }

@@ -14,7 +14,6 @@ pub const MAX_BUCKET_URL_BYTES: usize = 512;
 
 /// The location of one cluster's objects.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Destination {
     /// `s3://BUCKET/PREFIX`.
     pub url: String,
@@ -47,7 +46,6 @@ impl fmt::Debug for Destination {
 
 /// The location of a file's bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Stage {
     /// On the nodes.
     Disk,
@@ -74,7 +72,6 @@ pub type Move = (FileId, u32);
 
 /// The location of a file that was sent in a message. Other files have no placement, and stay on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Placement {
     pub file: FileId,
     /// How many moves have begun.
@@ -101,7 +98,6 @@ impl Placement {
 
 /// The object key of one file part. Keys sort in the same order as their string forms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ObjectName {
     pub of: Move,
     /// Which part, from 0.
@@ -131,7 +127,6 @@ impl fmt::Display for ObjectName {
 
 /// The objects of a move that has ended. They are deleted twice, since a put that timed out may arrive after the first deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Deletion {
     /// The log entry that recorded the first deletion; 0 until then.
     pub entry: u64,
@@ -141,7 +136,6 @@ pub struct Deletion {
 
 /// The setting, and the totals of all placements.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BucketState {
     /// Counts the changes of the setting.
     pub version: u64,
@@ -216,7 +210,6 @@ impl BucketState {
 
 /// A change from one [`Stage`] to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum MoveStep {
     /// The move after the named one may write objects.
     Begin,
@@ -232,7 +225,6 @@ pub enum MoveStep {
 
 /// A change of the setting, or of where files are.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum BucketCommand {
     /// Changes the setting, if it still has this version. Without `to`, files return. `abandons` forgets pending deletions.
     Set { version: u64, to: Option<Box<Destination>>, after_ms: u64, abandons: bool },
@@ -253,7 +245,6 @@ pub enum BucketCommand {
 
 /// A change of the destination whose objects are still being copied. Readers fall back on the previous one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Relocation {
     pub from: Destination,
     /// Up to which object the new destination is verified.

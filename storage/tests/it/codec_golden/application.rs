@@ -3,15 +3,16 @@
 //! Terminology: `wanted` is a command's payload.
 
 use bytes::Bytes;
-use roost_storage::command::{
-    Actor, Amendment, Attempt, Command, Creation, Details, Link, Linking, Relayed, Target,
+use roost_storage::command::{Actor, Attempt, Command};
+use roost_storage::conversations::{ConversationKind, Creation, Details, Terms};
+use roost_storage::files::Files;
+use roost_storage::messages::{
+    Amendment, Extras, Message, PostRequest, Progress, Replies, StreamingEnd, Target, Tone,
 };
-use roost_storage::messages::{PostRequest, StreamingEnd};
-use roost_storage::model::{
-    ConversationKind, Extras, Files, Message, Progress, Replies, Report, Reported, Retention,
-    Terms, Tone, UserChange,
-};
-use roost_storage::reports::MessageReport;
+use roost_storage::reports::{MessageReport, Report, Reported};
+use roost_storage::retention::Retention;
+use roost_storage::users::UserChange;
+use roost_storage::wechat::{Link, Linking, Relayed};
 
 use super::{Vectors, files};
 use crate::samples::{client_id, group, members, terms, user};
@@ -149,7 +150,7 @@ pub(super) fn link_with_media() -> Command {
 }
 
 pub(super) fn attach_media() -> Command {
-    let file = Some(roost_storage::model::FileId(Default::default()));
+    let file = Some(roost_storage::files::FileId(Default::default()));
     Command::AttachMedia { conversation: "g".parse().unwrap(), seq: 300, file }
 }
 

@@ -2,11 +2,11 @@
 
 use roost_storage::command::{Actor, Command};
 use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, ObjectName, Stage};
-use roost_storage::files::{FileCommand, FileDetails};
-use roost_storage::model::{
-    Attachment, Extras, FileId, FileRecord, FileRef, FileUsage, Files, Holder, Keeping, Part, Tone,
-    Upload,
+use roost_storage::files::{
+    Attachment, FileCommand, FileDetails, FileId, FileRecord, FileRef, FileUsage, Files, Holder,
+    Keeping, Part, Upload,
 };
+use roost_storage::messages::{Extras, Tone};
 use roost_storage::parts::PartName;
 
 use super::Vectors;

@@ -1,7 +1,9 @@
 //! Golden encoding vectors for import commands and records.
 
+use roost_storage::files::FileId;
 use roost_storage::imports::*;
-use roost_storage::model::{FileId, Retention, Role};
+use roost_storage::members::Role;
+use roost_storage::retention::Retention;
 
 use super::Vectors;
 use crate::samples::{client_id, group, terms, user};

@@ -5,16 +5,17 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use roost_storage::access::Access;
 use roost_storage::command::{Command, Condition, Ground};
-use roost_storage::model::{
-    Card, Contact, ConversationId, ConversationKind, ConversationRecord, Deletion, DeviceKind,
-    DeviceRecord, Existence, Extras, LetGo, LogPosition, Member, Members, MembershipRecord,
-    Message, More, Reaction, Relation, Retention, Reuse, Role, ShardId, Stay, Terms, UserRecord,
-    Wishes,
-};
-use roost_storage::note::{Kept, Oldest};
-use roost_storage::users::{AccessChange, AdminAccess};
+use roost_storage::conversations::{Card, ConversationKind, ConversationRecord, Existence, Terms};
+use roost_storage::devices::{DeviceKind, DeviceRecord};
+use roost_storage::members::{Member, Members, MembershipRecord, Role, Stay};
+use roost_storage::messages::{Extras, Message, MessageDetails};
+use roost_storage::model::{ConversationId, LogPosition, ShardId};
+use roost_storage::notifications::Preferences;
+use roost_storage::reactions::Reaction;
+use roost_storage::relations::{Contact, Relation};
+use roost_storage::retention::{Kept, Oldest, Released, Retention};
+use roost_storage::users::{Access, AccessChange, AdminAccess, Deletion, Reuse, UserRecord};
 
 use super::Vectors;
 use crate::samples::{client_id, group, members, terms, user};
@@ -38,7 +39,7 @@ pub(super) fn records(vectors: &mut Vectors) {
         tail: 9,
         existence: Existence::Lasting,
         terms: Terms::default(),
-        let_go: LetGo::default(),
+        let_go: Released::default(),
         new_ttl_ms: None,
     };
     vectors.add("ConversationRecord", &conversation);
@@ -61,7 +62,7 @@ pub(super) fn records(vectors: &mut Vectors) {
         more: None,
     };
     vectors.add("Message", &message);
-    let more = More {
+    let more = MessageDetails {
         extras: Extras::default(),
         edited_at_ms: Some(1_760_000_000_000),
         reactions: vec![Reaction { text: "+1".into(), count: 2 }],
@@ -81,7 +82,7 @@ pub(super) fn records(vectors: &mut Vectors) {
     vectors.add("ConversationRecord anew", &renewed);
     let under = ConversationRecord { terms: terms(), ..renewed };
     vectors.add("ConversationRecord under terms", &under);
-    let let_go = LetGo { places: 7, to: 8, former: Some((9, 60_000)) };
+    let let_go = Released { places: 7, to: 8, former: Some((9, 60_000)) };
     let reduced = ConversationRecord { let_go, ..under };
     vectors.add("ConversationRecord reduced", &reduced);
     let disappearing = ConversationRecord { new_ttl_ms: Some(1_000), ..reduced };
@@ -93,7 +94,7 @@ pub(super) fn records(vectors: &mut Vectors) {
         blocks: false,
     };
     vectors.add("Relation", &relation);
-    let preferences = Wishes {
+    let preferences = Preferences {
         is_quiet: true,
         is_pinned: false,
         hidden_at: Some(300),
@@ -107,9 +108,11 @@ pub(super) fn records(vectors: &mut Vectors) {
     let access =
         Access { suspended_at_ms: Some(300), signed_out_ms: Some(7), device_signed_out_ms: None };
     vectors.add("Access", &access);
-    let mut admin = AdminAccess::default();
-    admin.suspended_at_ms = Some(7);
-    admin.revoked_to_ms = Some(300);
+    let admin = AdminAccess {
+        suspended_at_ms: Some(7),
+        revoked_to_ms: Some(300),
+        ..AdminAccess::default()
+    };
     vectors.add("AdminAccess", &admin);
     vectors.add("AccessChange::Suspend", &AccessChange::Suspend(true));
     vectors.add("AccessChange::Delete", &AccessChange::Delete { keeps_messages: true });

@@ -4,8 +4,12 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use roost_storage::model::{ConversationId, Message, Report, UserId};
-use roost_storage::store::{HistoryPage, HistoryRange, Listing, Prefix, Store, Streaming};
+use roost_storage::conversations::{Listing, Prefix};
+use roost_storage::messages::{HistoryPage, HistoryRange, Message};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::reports::Report;
+use roost_storage::signals::Streaming;
+use roost_storage::store::Store;
 use roost_storage::version;
 
 use super::compare::{assert_same, page_size, pages};

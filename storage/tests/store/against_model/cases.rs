@@ -7,7 +7,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 use roost_generator::{Rng, seed_from_env};
-use roost_storage::limits::RELEASE_STEP;
+use roost_storage::retention::RELEASE_STEP;
 use roost_storage::store::Thresholds;
 
 use super::compare::abbreviate;

@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 use roost_storage::command::Effect;
+use roost_storage::conversations::{Activity, ConversationKind};
 use roost_storage::limits::MAX_PAGE;
-use roost_storage::model::{ConversationId, ConversationKind, Item, Message, UserId};
-use roost_storage::store::{Activity, HistoryPage, HistoryRange, MetadataKey, Store};
+use roost_storage::messages::{HistoryPage, HistoryRange, Message};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::queues::Item;
+use roost_storage::store::{MetadataKey, Store};
 
 use crate::model::{DeletionLimits, ListEntry, Model};
 use crate::support::*;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use roost_storage::Fault;
 use roost_storage::files::bucket::Stage;
-use roost_storage::model::{FileRecord, FileUsage, Holder, Keeping, UserId};
+use roost_storage::files::{FileRecord, FileUsage, Holder, Keeping};
+use roost_storage::model::UserId;
 use roost_storage::store::{Store, View};
 
 use super::compare::assert_same;

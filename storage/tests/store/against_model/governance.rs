@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use roost_storage::messages::HistoryRange;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::notifications::Preferences;
 use roost_storage::receipts::UnreadSum;
-use roost_storage::store::{HistoryRange, Store};
+use roost_storage::store::Store;
 
 use crate::model::Model;
 

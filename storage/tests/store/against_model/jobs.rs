@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use roost_storage::command::Command;
-use roost_storage::store::{
-    ExpirySearch, FileSearch, ReleaseSearch, Store, StreamSearch, TraceSearch, TrimSearch,
-};
+use roost_storage::files::FileSearch;
+use roost_storage::legacy::TraceSearch;
+use roost_storage::retention::{ExpirySearch, ReleaseSearch, TrimSearch};
+use roost_storage::store::Store;
+use roost_storage::streams::StreamSearch;
 
 /// A background job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

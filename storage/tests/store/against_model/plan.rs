@@ -5,11 +5,10 @@
 
 use roost_generator::{Burst, Generator, Kind, Options, Rng};
 use roost_storage::command::{Actor, Command};
-use roost_storage::eviction::EvictStep;
-use roost_storage::limits::{DEDUP_WINDOW_MS, EXPIRED_KEPT_MS, MAX_TTL_MS, TARGET_BATCH_BYTES};
-use roost_storage::model::Retention;
-use roost_storage::note::Kept;
-use roost_storage::store::{EvictionSurvey, MetadataKey, NEWEST_VERSION};
+use roost_storage::limits::{DEDUP_WINDOW_MS, TARGET_BATCH_BYTES};
+use roost_storage::messages::MAX_TTL_MS;
+use roost_storage::retention::{EXPIRED_KEPT_MS, EvictStep, EvictionSurvey, Kept, Retention};
+use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 
 use super::jobs::Job;
 use super::rig::{Harness, Setup, Step};

@@ -1,14 +1,14 @@
 //! Fixed runs for states that generated ones rarely reach.
 
-use roost_storage::command::{Actor, Attempt, Command, Outcome, Rejection, Reply, Target};
+use roost_storage::command::{Actor, Attempt, Command, Outcome, Rejection, Reply};
+use roost_storage::files::{FileRef, Files, Part};
 use roost_storage::imports::{
     self, Details, FormerMember, Import, ImportedMember, ImportedMessage, Position, Source,
 };
-use roost_storage::limits::RELEASE_STEP;
-use roost_storage::messages::PostRequest;
-use roost_storage::model::{ConversationId, Extras, FileRef, Files, Part, Retention};
-use roost_storage::note::Kept;
+use roost_storage::messages::{Extras, PostRequest, Target};
+use roost_storage::model::ConversationId;
 use roost_storage::reports::MessageReport;
+use roost_storage::retention::{Kept, RELEASE_STEP, Retention};
 use roost_storage::store::{MetadataKey, Thresholds};
 use roost_storage::version::CHECKED_DISCARDS;
 
@@ -121,8 +121,8 @@ fn a_former_members_cleared_position_survives_being_imported_as_a_member() {
     run(&mut harness, first_step(&source, imports::Step::Messages { messages, hash: 0 })).unwrap();
     let members = |name| vec![ImportedMember::new(user(name), 1)];
     let description = imports::Description::default();
-    let mut with_former = Details::default();
-    with_former.former = vec![FormerMember::new(user("b"), 0, 1)];
+    let with_former =
+        Details { former: vec![FormerMember::new(user("b"), 0, 1)], ..Details::default() };
     for (step, details) in [
         (imports::Step::Open { description, members: members("a"), is_last: false }, with_former),
         (imports::Step::Members { members: members("b"), is_last: true }, Details::default()),

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use roost_storage::codec;
-use roost_storage::limits::RELEASE_STEP;
+use roost_storage::retention::RELEASE_STEP;
 use roost_storage::store::{NEWEST_VERSION, Payload, Thresholds};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;

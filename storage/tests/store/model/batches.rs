@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use roost_storage::command::{Command, Forwarded, Outcome, Pipelined, Rejection, Reply};
-use roost_storage::eviction::EvictStep;
-use roost_storage::feed::{PAUSED_BY_RESTORE, WebhookSettings};
 use roost_storage::limits::{MAX_BATCHES_IN_FLIGHT, MAX_SKIPPED_IDS};
+use roost_storage::retention::EvictStep;
+use roost_storage::webhooks::{PAUSED_BY_RESTORE, WebhookSettings};
 
 use super::{Model, bad_request, unsupported_version};
 

@@ -192,7 +192,6 @@ impl Model {
             BucketCommand::Relocated { upto, .. } => {
                 bucket.relocation.iter_mut().for_each(|(_, copied)| *copied = upto.max(*copied));
             }
-            other => panic!("the model lacks {other:?}"),
         }
         Ok(Reply::Done)
     }

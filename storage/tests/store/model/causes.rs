@@ -6,10 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use roost_storage::eviction::Eviction;
-use roost_storage::limits::REPORT_KEPT_MS;
-use roost_storage::model::{ConversationId, Message, Progress, Retention, UserId};
-use roost_storage::note::{Kept, Oldest};
+use roost_storage::messages::{Message, Progress};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::reports::REPORT_KEPT_MS;
+use roost_storage::retention::{Eviction, Kept, Oldest, Retention};
 use roost_storage::store::MetadataKey;
 
 use super::feed::Event;

@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::eviction::{EvictStep, Eviction, Shortage};
-use roost_storage::limits::{
-    EXPIRED_KEPT_MS, MAX_FAN_OUT, MAX_TTL_MS, RELEASED_PER_COMMAND, TRIM_STEP,
+use roost_storage::limits::MAX_FAN_OUT;
+use roost_storage::messages::{MAX_TTL_MS, Message};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::retention::{
+    EXPIRED_KEPT_MS, EvictStep, Eviction, Kept, Oldest, RELEASED_PER_COMMAND, Retention, Shortage,
+    TRIM_STEP,
 };
-use roost_storage::model::{ConversationId, Message, Retention, UserId};
-use roost_storage::note::{Kept, Oldest};
 use roost_storage::store::MetadataKey;
 
 use super::{Model, Reference, bad_request, no_conversation, unsupported_version};

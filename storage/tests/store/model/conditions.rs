@@ -2,7 +2,7 @@
 //! rechecks the facts on which a policy allowed a command.
 
 use roost_storage::command::{Command, Condition, Ground, Outcome, Rejection};
-use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 
 use super::{Model, too_large, unsupported_version};
 

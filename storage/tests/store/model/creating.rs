@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roost_storage::command::{Attempt, Creation, Details, Outcome, Rejection, Reply};
+use roost_storage::command::{Attempt, Outcome, Rejection, Reply};
+use roost_storage::conversations::{
+    Card, ConversationChange, ConversationKind, Creation, Details, MAX_CONVERSATION_KEY_BYTES,
+    MAX_NAME_BYTES, MAX_PICTURE_BYTES, Terms,
+};
+use roost_storage::files::{FileId, FileRef};
 use roost_storage::governance::{Controls, Governance};
-use roost_storage::limits::{
-    MAX_CONVERSATION_KEY_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
-    MAX_TTL_MS,
-};
-use roost_storage::model::{
-    Card, ClientId, ConversationChange, ConversationId, ConversationKind, FileId, FileRef,
-    MemberChange, Retention, Role, ShardId, Terms, UserId,
-};
+use roost_storage::members::{MAX_MEMBERS_PER_COMMAND, MemberChange, Role};
+use roost_storage::messages::MAX_TTL_MS;
+use roost_storage::model::{ClientId, ConversationId, ShardId, UserId};
+use roost_storage::retention::Retention;
 
 use super::describe::check_data;
 use super::feed::Event;

@@ -6,8 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use roost_storage::command::{Outcome, Reply};
-use roost_storage::limits::MEMBERS_PER_STEP;
-use roost_storage::model::{ConversationChange, ConversationId, MemberChange, UserId};
+use roost_storage::conversations::ConversationChange;
+use roost_storage::members::MemberChange;
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::streams::MEMBERS_PER_STEP;
 
 use super::feed::Event;
 use super::{Model, unsupported_version};

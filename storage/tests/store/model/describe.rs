@@ -6,10 +6,14 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
-use roost_storage::conversations::ConversationUpdate;
+use roost_storage::conversations::{
+    Card, ConversationUpdate, MAX_NAME_BYTES, MAX_PICTURE_BYTES, Terms,
+};
+use roost_storage::files::{FileId, FileRef};
 use roost_storage::governance::{Controls, Governance, Permission};
-use roost_storage::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
-use roost_storage::model::{Card, ConversationId, FileId, FileRef, Role, Terms, UserId};
+use roost_storage::members::Role;
+use roost_storage::messages::MAX_DATA_BYTES;
+use roost_storage::model::{ConversationId, UserId};
 
 use super::governance::{check_direct_terms, check_limits, check_user_terms, is_keyed_direct};
 use super::imports::require_valid;

@@ -1,9 +1,10 @@
 //! Reference model: devices and their cursors.
 
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::{DEVICE_USE_MS, MAX_DEVICES_PER_USER};
-use roost_storage::model::{DeviceId, DeviceKind, UserChange, UserId};
+use roost_storage::devices::{DEVICE_USE_MS, DeviceKind, MAX_DEVICES_PER_USER};
+use roost_storage::model::{DeviceId, UserId};
 use roost_storage::store::MetadataKey;
+use roost_storage::users::UserChange;
 
 use super::feed::Event;
 use super::{Model, bad_request, too_large};

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 use roost_storage::command::{Outcome, Reply};
-use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
-use roost_storage::model::{ConversationId, ConversationKind, UserId};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::MetadataKey;
 
 use super::governance::is_keyed_direct;

@@ -3,16 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::{
-    ERASE_STEP_WORK, ERASE_WORK, ERASE_WORK_BYTES, ERASED_PER_COMMAND, ERASED_RELATIONS,
-    MAX_TRACES, TRIM_STEP,
-};
-use roost_storage::model::{
-    ConversationId, ConversationKind, Erasing, MemberChange, Message, Relation, Role, Trace,
-    UserChange, UserId,
-};
-use roost_storage::relations::RelationUpdate;
+use roost_storage::conversations::ConversationKind;
+use roost_storage::legacy::MAX_TRACES;
+use roost_storage::members::{MemberChange, Role};
+use roost_storage::messages::Message;
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::relations::{Relation, RelationUpdate};
+use roost_storage::retention::TRIM_STEP;
 use roost_storage::store::MetadataKey;
+use roost_storage::users::{
+    ERASE_STEP_WORK, ERASE_WORK, ERASE_WORK_BYTES, ERASED_PER_COMMAND, ERASED_RELATIONS, Erasing,
+    Trace, UserChange,
+};
 use roost_storage::version;
 
 use super::feed::Event;

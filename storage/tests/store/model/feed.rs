@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use roost_storage::command::{Outcome, Reply};
-use roost_storage::feed::{FeedKept, Webhook};
-use roost_storage::limits::{FEED_MARKS, TRIM_STEP};
-use roost_storage::model::{
-    ConversationChange, ConversationId, ItemContent, MemberChange, UserChange, UserId, WebhookId,
-};
+use roost_storage::conversations::ConversationChange;
+use roost_storage::members::MemberChange;
+use roost_storage::model::{ConversationId, UserId, WebhookId};
+use roost_storage::queues::ItemContent;
+use roost_storage::retention::TRIM_STEP;
+use roost_storage::users::UserChange;
+use roost_storage::webhooks::{FEED_MARKS, FeedKept, Webhook};
 
 use super::{Model, Reference, bad_request, unsupported_version};
 

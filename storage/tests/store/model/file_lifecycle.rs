@@ -169,7 +169,6 @@ impl Model {
             }
             FileCommand::ReleaseKept { files } => self.lifecycle.release(files, self.settled_ms()),
             FileCommand::Index => self.index_holders(),
-            other => panic!("the model lacks {other:?}"),
         }
         Ok(Reply::Done)
     }

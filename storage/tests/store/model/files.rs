@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::files::UPLOAD_LEASE_MS;
-use roost_storage::limits::{
-    DELIVERED_FILE_MS, DROPPED_PARTS, ERASED_RELATIONS, EXPIRED_KEPT_MS, FILE_OVERHEAD_BYTES,
-    FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE,
-    MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND, STALLED_UPLOAD_MS, UNSENT_FILE_MS,
+use roost_storage::files::{
+    Attachment, DELIVERED_FILE_MS, DROPPED_PARTS, FILE_OVERHEAD_BYTES, FILES_PER_STEP, FileId,
+    FileRecord, FileRef, Files, Holder, Keeping, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE,
+    MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND, Part, STALLED_UPLOAD_MS, UNSENT_FILE_MS,
+    UPLOAD_LEASE_MS, Upload,
 };
-use roost_storage::model::{
-    Attachment, ConversationId, FileId, FileRecord, FileRef, Files, Holder, Keeping, Part,
-    Retention, Upload, UserId,
-};
+use roost_storage::messages::MAX_CONTENT_TYPE_BYTES;
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::retention::{EXPIRED_KEPT_MS, Retention};
 use roost_storage::store::MetadataKey;
+use roost_storage::users::ERASED_RELATIONS;
 
 use super::releasing::with_retention;
 use super::{Model, bad_request, forbidden, is_visible, too_large, unsupported_version};

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use compact_str::CompactString;
 use roost_storage::command::{Command, Outcome, Rejection, Reply};
+use roost_storage::conversations::Terms;
+use roost_storage::files::FileId;
 use roost_storage::governance::{
     Allowed, Controls, Governance, MAX_LABEL_BYTES, MAX_SLOW_MS, Permission,
 };
-use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
-use roost_storage::messages::{MAX_SOURCES_BYTES, SOURCES_KEY};
-use roost_storage::model::{ConversationId, Role, Terms, UserId};
-use roost_storage::model::{Extras, FileId, Progress};
+use roost_storage::members::{MAX_MEMBERS_PER_COMMAND, Role};
+use roost_storage::messages::{Extras, MAX_SOURCES_BYTES, Progress, SOURCES_KEY};
+use roost_storage::model::{ConversationId, UserId};
 
 use super::describe::check_data;
 use super::{Model, bad_request, forbidden, too_large, unsupported_version};

@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::{Discriminant, discriminant};
 
 use roost_storage::command::{Command, Outcome, Reach, Rejection, Reply};
-use roost_storage::files::FileCommand;
+use roost_storage::conversations::Terms;
+use roost_storage::files::{FileCommand, FileId};
 use roost_storage::governance::Controls;
 use roost_storage::imports::*;
 use roost_storage::messages::PostRequest;
-use roost_storage::model::{ConversationId, FileId, Retention, Terms, UserId};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::retention::Retention;
 use roost_storage::store::MetadataKey;
 
 use super::governance::check_limits;
@@ -213,7 +215,6 @@ impl Model {
                 self.deletions.all.insert(user.clone(), (true, user));
                 Reply::Done
             }
-            other => panic!("the model lacks {other:?}"),
         };
         self.corrections.restrictions.insert(fact);
         Ok(Reply::Done)

@@ -4,16 +4,25 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::{Discriminant, discriminant};
 
 use roost_storage::command::{Outcome, Rejection, Reply};
+use roost_storage::conversations::{
+    ConversationKind, MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PINNED,
+    Terms,
+};
+use roost_storage::files::{FileId, FileRef};
 use roost_storage::imports::*;
 use roost_storage::limits::*;
-use roost_storage::messages::{MAX_OWN_UNREAD, MessageDetails};
-use roost_storage::model::{
-    ConversationId, ConversationKind, FileId, FileRef, Message, Progress, Reaction, Retention,
-    Role, ShardId, Terms, Trace, UserId,
+use roost_storage::members::{MAX_BANNED, Role};
+use roost_storage::messages::{
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_OWN_UNREAD,
+    MAX_TTL_MS, Message, MessageDetails, Progress,
 };
+use roost_storage::model::{ConversationId, ShardId, UserId};
 use roost_storage::notifications::Preferences;
-use roost_storage::relations::RelationUpdate;
+use roost_storage::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS, Reaction};
+use roost_storage::relations::{MAX_GREETING_BYTES, RelationUpdate};
+use roost_storage::retention::Retention;
 use roost_storage::store::MetadataKey;
+use roost_storage::users::Trace;
 
 use super::describe::check_data;
 use super::files::check_file_refs;
@@ -166,7 +175,6 @@ impl Model {
                     .and(require_valid(!key.is_empty()))?;
                 Ok(self.keys().get(key).cloned())
             }
-            _ => panic!("the model lacks {source:?}"),
         }
     }
 

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use roost_storage::command::{Link, Linking, Outcome, Rejection, Relayed, Reply, Target};
-use roost_storage::limits::MAX_LINK_BYTES;
-use roost_storage::model::{ConversationId, DeviceId, DeviceKind, FileId, FileRef, Files, UserId};
+use roost_storage::command::{Outcome, Rejection, Reply};
+use roost_storage::devices::DeviceKind;
+use roost_storage::files::{FileId, FileRef, Files};
+use roost_storage::messages::Target;
+use roost_storage::model::{ConversationId, DeviceId, UserId};
+use roost_storage::wechat::{Link, Linking, MAX_LINK_BYTES, Relayed};
 
 use super::messages::Outgoing;
 use super::{Model, too_large, unsupported_version};

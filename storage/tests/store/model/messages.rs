@@ -5,17 +5,19 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply, Revision, Target};
+use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::governance::Permission;
-use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_MENTIONS,
-    MAX_REACTION_BYTES, MAX_REACTIONS, MAX_REACTIONS_INTRODUCED, MAX_TTL_MS,
+use roost_storage::messages::{
+    Extras, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_TTL_MS, Message,
+    MessageDetails, Progress, Revision, Target,
 };
-use roost_storage::messages::MessageDetails;
-use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, Extras, Message, Progress, Reaction, Retention,
-    UserId,
+use roost_storage::model::{ClientId, ConversationId, UserId};
+use roost_storage::reactions::{
+    MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_REACTIONS_INTRODUCED,
+    Reaction,
 };
+use roost_storage::retention::Retention;
 
 use super::feed::Event;
 use super::files::check_file_refs;

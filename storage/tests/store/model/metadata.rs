@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
-use roost_storage::model::{DeviceId, UserChange, UserId};
+use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::model::{DeviceId, UserId};
+use roost_storage::settings::MAX_SETTINGS;
 use roost_storage::store::MetadataKey;
+use roost_storage::users::UserChange;
 use roost_storage::version;
 
 use super::feed::Event;

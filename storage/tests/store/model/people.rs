@@ -5,17 +5,14 @@
 use std::collections::BTreeSet;
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
+use roost_storage::conversations::{ConversationKind, MAX_NAME_BYTES, MAX_PINNED, Terms, Who};
 use roost_storage::governance::Permission;
-use roost_storage::limits::{
-    MAX_BANNED, MAX_GREETING_BYTES, MAX_MEMBERS_TOLD_OF_READS, MAX_NAME_BYTES, MAX_PINNED,
-};
-use roost_storage::members::MuteOrBan;
-use roost_storage::model::{
-    Contact, ConversationId, ConversationKind, MemberChange, Relation, Role, Terms, Trace, UserId,
-    Who,
-};
+use roost_storage::members::{MAX_BANNED, MemberChange, MuteOrBan, Role};
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::notifications::{Preferences, PreferencesUpdate};
-use roost_storage::relations::RelationUpdate;
+use roost_storage::receipts::MAX_MEMBERS_TOLD_OF_READS;
+use roost_storage::relations::{Contact, MAX_GREETING_BYTES, Relation, RelationUpdate};
+use roost_storage::users::Trace;
 
 use super::feed::Event;
 use super::releasing::with_retention;

@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roost_storage::model::{
-    ConversationChange, ConversationId, DeviceId, DeviceKind, Item, ItemContent, MemberChange,
-    Message, Replies, Role, UserId,
-};
+use roost_storage::conversations::ConversationChange;
+use roost_storage::devices::DeviceKind;
+use roost_storage::members::{MemberChange, Role};
+use roost_storage::messages::{Message, Replies};
+use roost_storage::model::{ConversationId, DeviceId, UserId};
+use roost_storage::queues::{Item, ItemContent};
 
 use super::releasing::with_retention;
 use super::{Conversation, ListEntry, Model, Reference, is_visible};

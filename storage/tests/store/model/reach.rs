@@ -4,13 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use roost_storage::access::Access;
+use roost_storage::bots::MAX_ANSWERED_RANGES;
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::MAX_ANSWERED_RANGES;
 use roost_storage::model::{ConversationId, DeviceId, UserId, WebhookId};
 use roost_storage::notifications::Preferences;
 use roost_storage::store::MetadataKey;
-use roost_storage::users::{AccessChange, AdminAccess};
+use roost_storage::users::{Access, AccessChange, AdminAccess};
 use roost_storage::version;
 
 use super::{Model, Reference, unsupported_version};
@@ -183,9 +182,11 @@ impl Model {
     fn user_revocations(&self, user: &UserId) -> AdminAccess {
         let access = self.access_state.access.get(user).copied().unwrap_or_default();
         let deleted_ms = self.deletions.all.get(user).map(|_| self.deletions.at_ms[user]);
-        let mut all = AdminAccess::default();
-        all.suspended_at_ms = access.suspended_at_ms;
-        all.is_deleted = deleted_ms.is_some();
+        let mut all = AdminAccess {
+            suspended_at_ms: access.suspended_at_ms,
+            is_deleted: deleted_ms.is_some(),
+            ..AdminAccess::default()
+        };
         let reused_ms = self.deletions.earlier_ms.get(user).copied();
         all.revoked_to_ms = access.signed_out_ms.max(deleted_ms).max(reused_ms);
         all.devices_revoked_to_ms = access.device_signed_out_ms;

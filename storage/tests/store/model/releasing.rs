@@ -3,12 +3,14 @@
 //! Terminology: `Role::runs` is true for the owner and admins.
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::governance::Permission;
-use roost_storage::limits::{
-    EXPIRED_KEPT_MS, MAX_EXPIRED_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TTL_MS,
-    RELEASED_PER_COMMAND,
+use roost_storage::members::MAX_MEMBERS_TOLD_OF_CHANGES;
+use roost_storage::messages::{MAX_TTL_MS, Message};
+use roost_storage::model::ConversationId;
+use roost_storage::retention::{
+    EXPIRED_KEPT_MS, MAX_EXPIRED_PER_COMMAND, RELEASED_PER_COMMAND, Retention,
 };
-use roost_storage::model::{ConversationId, ConversationKind, Message, Retention};
 
 use super::{
     Conversation, Model, Reference, bad_request, forbidden, no_conversation, too_large,

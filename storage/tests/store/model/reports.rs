@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORT_KEPT_MS, REPORTS_PER_STEP,
+use roost_storage::conversations::ConversationKind;
+use roost_storage::messages::{MAX_BODY_BYTES, Message, Progress, Replies};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::reports::{
+    MAX_OPEN_REPORTS, MAX_REASON_BYTES, MessageReport, REPORT_KEPT_MS, REPORTER_TEXT,
+    REPORTS_PER_STEP, Report, Reported,
 };
-use roost_storage::model::{
-    ConversationId, ConversationKind, Message, Progress, Replies, Report, Reported, Retention,
-    UserId,
-};
-use roost_storage::reports::{MessageReport, REPORTER_TEXT};
+use roost_storage::retention::Retention;
 
 use super::feed::Event;
 use super::{Model, bad_request, too_large};

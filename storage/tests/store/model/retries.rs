@@ -4,10 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use compact_str::CompactString;
-use roost_storage::command::{Attempt, Details, Fingerprint, Outcome, Rejection, Reply, Revision};
+use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply};
+use roost_storage::conversations::{ConversationKind, Details};
 use roost_storage::governance::Governance;
 use roost_storage::limits::DEDUP_WINDOW_MS;
-use roost_storage::model::{ClientId, ConversationId, ConversationKind, Extras, Retention, UserId};
+use roost_storage::messages::{Extras, Revision};
+use roost_storage::model::{ClientId, ConversationId, UserId};
+use roost_storage::retention::Retention;
 
 use super::Model;
 

@@ -1,8 +1,11 @@
 //! Reference model: permissions added in state machine version 7.
 
 use roost_storage::command::{Ground, Rejection};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::governance::Permission;
-use roost_storage::model::{Contact, ConversationId, ConversationKind, Role, UserId};
+use roost_storage::members::Role;
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::relations::Contact;
 
 use super::people::is_permitted;
 use super::{Conversation, Model, forbidden};

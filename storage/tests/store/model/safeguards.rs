@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 
 use roost_storage::command::{Actor, Rejection};
+use roost_storage::conversations::ConversationKind;
 use roost_storage::files::{FILES_PER_STEP, FileId, Keeping};
 use roost_storage::governance::{Allowed, Permission};
-use roost_storage::model::{
-    ConversationId, ConversationKind, Message, Progress, Retention, Role, UserId,
-};
+use roost_storage::members::Role;
+use roost_storage::messages::{Message, Progress};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::retention::Retention;
 use roost_storage::version;
 
 use super::{Model, forbidden, unsupported_version};

@@ -58,7 +58,6 @@ impl Model {
                 self.set_metadata(key.clone(), Some(token))?;
                 self.sign_ins.push_access.insert(key, access);
             }
-            other => panic!("the model lacks {other:?}"),
         }
         Ok(Reply::Done)
     }

@@ -3,8 +3,9 @@
 //! Allowed are either user of a direct conversation, the owner and admins (`Role::runs`), a mentioned user, and the
 //! author of the question. The question is the quoted message, or else the latest earlier one from another sender.
 
-use roost_storage::messages::REPLY_LOOKBACK;
-use roost_storage::model::{ConversationId, ConversationKind, Message, Tone, UserId};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::messages::{Message, REPLY_LOOKBACK, Tone};
+use roost_storage::model::{ConversationId, UserId};
 
 use super::Model;
 

@@ -5,15 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use roost_storage::command::{Actor, Amendment, Command, Outcome, Rejection, Reply, Target};
+use roost_storage::command::{Actor, Command, Outcome, Rejection, Reply};
 use roost_storage::governance::Permission;
-use roost_storage::limits::MAX_BODY_BYTES;
 use roost_storage::messages::{
-    MAX_OWN_UNREAD, PostRequest, REPLY_LOOKBACK, StreamingEnd, VersionedEdit,
+    Amendment, Extras, MAX_BODY_BYTES, MAX_OWN_UNREAD, Message, PostRequest, Progress,
+    REPLY_LOOKBACK, Replies, StreamingEnd, Target, Tone, VersionedEdit,
 };
-use roost_storage::model::{
-    ConversationId, DeviceId, Extras, Message, Progress, Replies, Retention, Tone, UserId,
-};
+use roost_storage::model::{ConversationId, DeviceId, UserId};
+use roost_storage::retention::Retention;
 use roost_storage::version;
 
 use super::feed::Event;

@@ -3,12 +3,13 @@
 //! A webhook delivers events in batches, one per HTTP call. The stored `Webhook::taken` is the last acknowledged event,
 //! and `Webhook::next` is the last event of the pending batch.
 
+use roost_storage::bots::{Answer, FullAnswer, MAX_ANSWERS};
 use roost_storage::command::{Attempt, Outcome, Rejection, Reply};
-use roost_storage::feed::{Answer, FeedKept, FullAnswer, Webhook, WebhookSettings};
-use roost_storage::limits::{
-    MAX_ANSWERS, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS,
-};
 use roost_storage::model::{UserId, WebhookId};
+use roost_storage::webhooks::{
+    FeedKept, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS, Webhook,
+    WebhookSettings,
+};
 
 use super::feed::Event;
 use super::messages::Outgoing;

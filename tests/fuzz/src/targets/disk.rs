@@ -4,11 +4,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use roost_storage::codec;
-use roost_storage::command::{Attempt, Batch, Command, Target};
+use roost_storage::command::{Attempt, Batch, Command};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::devices::DeviceKind;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk as _, OpenMode};
-use roost_storage::model::{ConversationKind, DeviceKind, LogPosition, Retention};
+use roost_storage::messages::Target;
+use roost_storage::model::LogPosition;
+use roost_storage::retention::Retention;
 use roost_storage::store::{Payload, Store, StoreOptions};
 
 /// The store's folder.

@@ -1,8 +1,7 @@
 //! Fuzzes client and server envelopes in both encodings. Decoded values must round-trip.
 
 use bytes::BytesMut;
-use roost_protocol::current::RequestKind;
-use roost_protocol::{Encoding, Framing};
+use roost_protocol::{Encoding, Framing, RequestKind};
 
 use super::{golden, outcome};
 use crate::Target;
@@ -31,14 +30,6 @@ impl Target for Envelopes {
                     again.write_request(request.0, &request.1, false, &mut bytes);
                     let read = again.read_request(&bytes);
                     assert_eq!(read.as_ref(), Ok(request), "a request reads back as another");
-                }
-            }
-            if let Ok(whole) = encoding.decode_any_request(input) {
-                for again in ENCODINGS {
-                    let mut bytes = BytesMut::new();
-                    again.encode_any_request(whole.0, &whole.1, false, &mut bytes);
-                    let read = again.decode_any_request(&bytes);
-                    assert_eq!(read.as_ref(), Ok(&whole), "a released type loses a field");
                 }
             }
             text += &outcome(request.map_err(|error| format!("{error:?}")));

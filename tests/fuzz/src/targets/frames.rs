@@ -47,7 +47,7 @@ fn decode_frames(stream: &[u8], chunk: usize) -> (Vec<usize>, String) {
             match FrameDecoder.next(&mut buffer) {
                 Ok(Some(frame)) => {
                     assert!(frame.len() <= MAX_FRAME_BYTES, "a frame past the limit");
-                    let decoded = Encoding::MessagePack.decode_request(&frame);
+                    let decoded = Encoding::MessagePack.read_request(&frame);
                     outcome.push(if decoded.is_ok() { 'r' } else { '.' });
                     outcome.truncate(4);
                     frames.push(frame.len());

@@ -5,15 +5,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use compact_str::CompactString;
 use roost_generator::Kind;
-use roost_storage::command::{
-    Actor, Attempt, Command, Condition, Ground, Outcome, Rejection, Relating, Restraint, Revision,
-    Target, Wanted, Wanting,
-};
-use roost_storage::eviction::EvictStep;
-use roost_storage::feed::FeedKept;
+use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Outcome, Rejection};
+use roost_storage::conversations::MAX_NAME_BYTES;
+use roost_storage::devices::DeviceKind;
+use roost_storage::files::{FILES_PER_STEP, MAX_PARTS_PER_COMMAND};
+use roost_storage::legacy::MAX_TRACES;
 use roost_storage::limits::*;
-use roost_storage::model::{ConversationId, DeviceKind, Extras, Role, Trace, UserId};
+use roost_storage::members::{MAX_MEMBERS_PER_COMMAND, MuteOrBan, Role};
+use roost_storage::messages::{
+    Extras, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_TTL_MS, PostRequest,
+    Revision, Target,
+};
+use roost_storage::model::{ConversationId, UserId};
+use roost_storage::notifications::PreferencesUpdate;
+use roost_storage::reactions::MAX_REACTION_BYTES;
+use roost_storage::relations::{MAX_GREETING_BYTES, RelationUpdate};
+use roost_storage::retention::EvictStep;
 use roost_storage::store::NEWEST_VERSION;
+use roost_storage::streams::MEMBERS_PER_STEP;
+use roost_storage::users::{ERASE_WORK, Trace};
+use roost_storage::webhooks::FeedKept;
 
 const CONTENT: [&str; 3] = ["body", "content_type", "ttl_ms"];
 
@@ -153,9 +164,9 @@ impl Seen {
         variant!(self, "has a lifetime", ttl_ms, None, Some(ttl_ms) => self.lifetime(names[2], ttl_ms));
     }
 
-    fn post(&mut self, request: &Wanted) {
+    fn post(&mut self, request: &PostRequest) {
         variant!(self, "wanted", request,
-            Wanted::Message { target, body, content_type, ttl_ms, extras } => {
+            PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
                 self.target(target);
                 self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
                 let Extras { reply_to, mentions, data, tone, files, thread, replies, progress } =
@@ -166,7 +177,7 @@ impl Seen {
                 self.data(data);
                 self.options(*tone, *thread, *replies, *progress);
             },
-            Wanted::Edit { conversation, seq, body } => {
+            PostRequest::Edit { conversation, seq, body } => {
                 self.conversation(conversation);
                 self.number("edit.seq", *seq);
                 self.size("edit.body", body.len(), MAX_BODY_BYTES);
@@ -353,7 +364,11 @@ impl Seen {
                 self.user("user", user);
                 variant!(self, "role", role, Role::Owner, Role::Admin, Role::Member, Role::Muted);
             }
-            Command::Relate { user, other, wanted: Relating { contact, text, remark, blocks } } => {
+            Command::Relate {
+                user,
+                other,
+                wanted: RelationUpdate { contact, text, remark, blocks },
+            } => {
                 self.user("user", user);
                 self.user("other", other);
                 self.maybe_flag("contact", *contact);
@@ -365,8 +380,8 @@ impl Seen {
                 self.actor(actor, conversation);
                 self.user("user", user);
                 variant!(self, "wanted", *wanted,
-                    Restraint::Muted { until_ms } => self.number("until_ms", until_ms),
-                    Restraint::Banned { on } => self.flag("on", on),
+                    MuteOrBan::Muted { until_ms } => self.number("until_ms", until_ms),
+                    MuteOrBan::Banned { on } => self.flag("on", on),
                 );
             }
             Command::Pin { actor, conversation, seq, on } => {
@@ -377,7 +392,8 @@ impl Seen {
             Command::Wish { user, conversation, wanted } => {
                 self.user("user", user);
                 self.conversation(conversation);
-                let Wanting { notifications, pinned, hidden, unread, cleared_to } = *wanted;
+                let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } =
+                    *wanted;
                 self.maybe_flag("notifications", notifications);
                 self.maybe_flag("pinned", pinned);
                 self.maybe_flag("hidden", hidden);

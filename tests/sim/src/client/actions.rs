@@ -5,30 +5,29 @@ use roost_checker::history::Answer;
 use roost_protocol::limits::{
     MAX_GREETING_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PUSH_TOKEN_BYTES, MAX_REACTION_BYTES,
 };
-use roost_protocol::request::{
-    Arrange, Ban, ChangeConversation, Conversations, Edit, MarkRead, Members, Mute,
-    OneConversation, OperationKind, Pin, Ping, Profile, QueryPresence, QueryProfiles, React,
-    Reactions, Recall, Relations, SetNotifications, SetPush, SetRelation, SetRetention, SetRole,
-    Typing, Unread,
+use roost_protocol::{
+    Arrange, Ban, ChangeConversation, CompactString, Conversations, Edit, MarkRead, Members, Mute,
+    OneConversation, Past, Pin, Ping, Profile, QueryPresence, QueryProfiles, React, Reactions,
+    Recall, Relations, Request, RequestKind, Retention, Role, SetNotifications, SetPush,
+    SetRelation, SetRetention, SetRole, Terms, Typing, Unread, Who, build,
 };
-use roost_protocol::{CompactString, Operation, Past, Retention, Role, Terms, Who};
 
 use super::{Client, KnownMessage};
 use crate::connection::Connection;
 use crate::record::Caller;
 
 /// Operations that change what readers see of messages, and so are drawn more often.
-const FREQUENT: [OperationKind; 4] =
-    [OperationKind::Edit, OperationKind::Recall, OperationKind::React, OperationKind::Read];
+const FREQUENT: [RequestKind; 4] =
+    [RequestKind::Edit, RequestKind::Recall, RequestKind::React, RequestKind::Read];
 /// Operations target one of this many recent messages.
 const RECENT: usize = 30;
 
 impl Client {
     /// Issues any operation.
     pub(super) async fn act(&mut self, connection: &mut Connection, caller: Caller) -> bool {
-        let kinds = if self.random.percent(30) { &FREQUENT[..] } else { OperationKind::ALL };
+        let kinds = if self.random.percent(30) { &FREQUENT[..] } else { RequestKind::ALL };
         let kind = *self.random.pick(kinds);
-        if kind == OperationKind::CreateConversation {
+        if kind == RequestKind::CreateConversation {
             return self.create(connection, caller).await;
         }
         let Some(operation) = self.operation(kind) else { return true };
@@ -64,86 +63,82 @@ impl Client {
     }
 
     /// An operation of this kind; none if there is nothing to refer to yet, or sessions issue it otherwise.
-    fn operation(&mut self, kind: OperationKind) -> Option<Operation> {
-        use {Operation as O, OperationKind as K};
+    fn operation(&mut self, kind: RequestKind) -> Option<Request> {
+        use {Request as O, RequestKind as K};
         let KnownMessage { conversation, seq, .. } = self.message()?;
         let groups = self.own_groups();
         let group =
             if groups.is_empty() { &conversation } else { self.random.pick(&groups) }.clone();
         let (user, on, applied) = (self.any_user(), self.random.percent(60), Some(self.applied));
         Some(match kind {
-            K::Connect
-            | K::Send
-            | K::Post
-            | K::Pull
-            | K::Ack
-            | K::History
-            | K::CreateConversation
-            | K::AddMembers
-            | K::RemoveMembers
-            | K::Leave => return None,
             K::Edit => {
                 let client_id = self.client_id();
-                let body = format!("{client_id} edited").into_bytes().into();
-                O::Edit(Edit { conversation, seq, client_id, body })
+                let body = Some(format!("{client_id} edited").into());
+                O::Edit(build!(Edit { conversation, seq, client_id, body }))
             }
-            K::Recall => O::Recall(Recall { conversation, seq, client_id: self.client_id() }),
+            K::Recall => {
+                O::Recall(build!(Recall { conversation, seq, client_id: self.client_id() }))
+            }
             K::React => {
                 let long = "!".repeat(MAX_REACTION_BYTES);
                 let reaction = (*self.random.pick(&["+1", "+1", "❤", &long])).into();
-                O::React(React { conversation, seq, reaction, on })
+                O::React(build!(React { conversation, seq, reaction, on }))
             }
-            K::Read => O::Read(MarkRead { conversation, seq }),
-            K::Pin => O::Pin(Pin { conversation, seq, on }),
-            K::Arrange => O::Arrange(Arrange {
+            K::Read => O::Read(build!(MarkRead { conversation, seq })),
+            K::Pin => O::Pin(build!(Pin { conversation, seq, on })),
+            K::Arrange => O::Arrange(build!(Arrange {
                 conversation,
                 pinned: self.flag(),
                 hidden: self.flag(),
                 unread: self.flag(),
-                cleared_to: self.random.percent(25).then_some(seq),
-            }),
+                cleared_to: self.random.percent(25).then_some(seq)
+            })),
             K::SetRetention => {
                 let ttl_ms = *self.random.pick(&[2_000, 60_000, 10 * 24 * 3_600_000]);
                 let all =
                     [Retention::Forever, Retention::UntilDelivered, Retention::Ttl { ttl_ms }];
-                O::SetRetention(SetRetention { conversation, retention: *self.random.pick(&all) })
+                O::SetRetention(build!(SetRetention {
+                    conversation,
+                    retention: *self.random.pick(&all)
+                }))
             }
             K::SetRole => {
                 let role =
                     *self.random.pick(&[Role::Admin, Role::Admin, Role::Member, Role::Owner]);
-                O::SetRole(SetRole { conversation: group, user, role })
+                O::SetRole(build!(SetRole { conversation: group, user, role }))
             }
-            K::Mute => O::Mute(Mute { conversation: group, user, until_ms: None, on }),
-            K::Ban => O::Ban(Ban { conversation: group, user, on }),
+            K::Mute => O::Mute(build!(Mute { conversation: group, user, on })),
+            K::Ban => O::Ban(build!(Ban { conversation: group, user, on })),
             K::ChangeConversation => O::ChangeConversation(self.change(group)),
-            K::SetRelation => O::SetRelation(SetRelation {
+            K::SetRelation => O::SetRelation(build!(SetRelation {
                 user,
                 contact: self.flag(),
                 text: self.maybe_text(MAX_GREETING_BYTES),
                 remark: self.maybe_text(MAX_NAME_BYTES),
-                blocked: self.flag(),
-            }),
-            K::SetProfile => O::SetProfile(Profile {
+                blocked: self.flag()
+            })),
+            K::SetProfile => O::SetProfile(build!(Profile {
                 name: self.maybe_text(MAX_NAME_BYTES),
                 picture: self.maybe_text(MAX_PICTURE_BYTES),
-                data: self.data(),
-            }),
+                data: self.data()
+            })),
             K::SetPush => {
-                O::SetPush(SetPush { token: self.maybe_text(MAX_PUSH_TOKEN_BYTES), service: None })
+                O::SetPush(build!(SetPush { token: self.maybe_text(MAX_PUSH_TOKEN_BYTES) }))
             }
-            K::SetNotifications => O::SetNotifications(SetNotifications { conversation, on }),
-            K::Typing => O::Typing(Typing { conversation }),
-            K::Ping => O::Ping(Ping {}),
-            K::Presence => O::Presence(QueryPresence { users: vec![user] }),
-            K::Profiles => O::Profiles(QueryProfiles { users: vec![user] }),
-            K::Conversations => O::Conversations(Conversations { applied, ..Default::default() }),
-            K::Conversation => O::Conversation(OneConversation { conversation, applied }),
-            K::Members => O::Members(Members { conversation, after: None, limit: None, applied }),
-            K::Relations => O::Relations(Relations { applied, ..Default::default() }),
-            K::Unread => O::Unread(Unread { applied }),
-            K::Reactions => {
-                O::Reactions(Reactions { conversation, seq, after: None, limit: None, applied })
+            K::SetNotifications => {
+                O::SetNotifications(build!(SetNotifications { conversation, on }))
             }
+            K::Typing => O::Typing(build!(Typing { conversation })),
+            K::Ping => O::Ping(Ping::default()),
+            K::Presence => O::Presence(build!(QueryPresence { users: vec![user] })),
+            K::Profiles => O::Profiles(build!(QueryProfiles { users: vec![user] })),
+            K::Conversations => O::Conversations(build!(Conversations { applied })),
+            K::Conversation => O::Conversation(build!(OneConversation { conversation, applied })),
+            K::Members => O::Members(build!(Members { conversation, applied })),
+            K::Relations => O::Relations(build!(Relations { applied })),
+            K::Unread => O::Unread(build!(Unread { applied })),
+            K::Reactions => O::Reactions(build!(Reactions { conversation, seq, applied })),
+            _ => return None,
         })
     }
 
@@ -152,13 +147,12 @@ impl Client {
             || *self.random.pick(&[None, None, None, Some(Who::Members), Some(Who::Admins)]);
         let (write, add, change) = (permission(), permission(), permission());
         let history = *self.random.pick(&[None, None, Some(Past::All), Some(Past::Joined)]);
-        ChangeConversation {
+        build!(ChangeConversation {
             conversation,
-            version: None,
             name: self.maybe_text(MAX_NAME_BYTES),
             picture: self.maybe_text(MAX_PICTURE_BYTES),
             data: self.random.percent(50).then(|| self.data()),
-            terms: Terms { write, add, change, history },
-        }
+            terms: build!(Terms { write, add, change, history })
+        })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roost_protocol::OkBody;
+use roost_protocol::Response;
 
 use super::Client;
 use crate::connection::Connection;
@@ -19,7 +19,7 @@ impl Client {
         let mut newest: BTreeMap<String, u64> = BTreeMap::new();
         let mut succeeded = true;
         for ((send, call), result) in sends.into_iter().zip(calls).zip(results) {
-            if let Ok(OkBody::Sent(sent)) = &result {
+            if let Ok(Response::Sent(sent)) = &result {
                 let before = newest.insert(sent.conversation.to_string(), sent.seq);
                 if before.is_some_and(|before| before >= sent.seq) {
                     let what = format!("call {call} overtook one that its connection sent before");

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use roost_protocol::request::{
-    Edit, History, Pull, React, Recall, Relations, SendMessage, SetRelation,
+use roost_protocol::{
+    CompactString, Edit, ErrorCode, History, ItemContent, Pull, React, Recall, Relations, Request,
+    Response, SendMessage, SetRelation, Target, build,
 };
-use roost_protocol::{CompactString, ErrorCode, ItemContent, OkBody, Operation, Target};
 use tokio::time::sleep;
 
 use super::Client;
@@ -68,15 +68,13 @@ impl Editor {
 
     async fn send(&mut self) {
         let name = self.next_client_id();
-        let request = SendMessage {
+        let request = build!(SendMessage {
             target: Target::User(CompactString::new(&self.client.user)),
             client_id: CompactString::new(&name),
-            body: name.clone().into_bytes().into(),
-            content_type: None,
-            ttl_ms: None,
-        };
-        if let Some((Ok(OkBody::Sent(sent)), _)) =
-            self.retry_until_known(Operation::Send(request)).await
+            body: name.clone().into()
+        });
+        if let Some((Ok(Response::Sent(sent)), _)) =
+            self.retry_until_known(Request::Send(request)).await
         {
             self.client.applied = self.client.applied.max(sent.applied);
             self.conversation = sent.conversation;
@@ -86,21 +84,21 @@ impl Editor {
 
     async fn edit(&mut self, seqs: Vec<u64>) {
         let (seq, name) = (*self.client.random.pick(&seqs), self.next_client_id());
-        let request = Edit {
+        let request = build!(Edit {
             conversation: self.conversation.clone(),
             seq,
             client_id: CompactString::new(&name),
-            body: name.clone().into_bytes().into(),
-        };
-        let outcome = self.retry_until_known(Operation::Edit(request)).await;
+            body: Some(name.clone().into())
+        });
+        let outcome = self.retry_until_known(Request::Edit(request)).await;
         self.record_change(seq, Some(name), outcome);
     }
 
     async fn recall(&mut self, seqs: Vec<u64>) {
         let (seq, name) = (*self.client.random.pick(&seqs), self.next_client_id());
         let client_id = CompactString::new(&name);
-        let request = Recall { conversation: self.conversation.clone(), seq, client_id };
-        let outcome = self.retry_until_known(Operation::Recall(request)).await;
+        let request = build!(Recall { conversation: self.conversation.clone(), seq, client_id });
+        let outcome = self.retry_until_known(Request::Recall(request)).await;
         self.record_change(seq, None, outcome);
     }
 
@@ -109,7 +107,10 @@ impl Editor {
         let seq = *self.client.random.pick(&seqs);
         let on = !self.reacted.contains(&seq);
         let (conversation, reaction) = (self.conversation.clone(), "+1".into());
-        if self.commit_metadata(Operation::React(React { conversation, seq, reaction, on })).await {
+        if self
+            .commit_metadata(Request::React(build!(React { conversation, seq, reaction, on })))
+            .await
+        {
             if on {
                 self.reacted.insert(seq)
             } else {
@@ -123,19 +124,15 @@ impl Editor {
     /// Gives a friend another name.
     async fn remark(&mut self) {
         let remark = CompactString::new(self.next_client_id());
-        let request = SetRelation {
-            user: "friend".into(),
-            remark: Some(remark.clone()),
-            ..SetRelation::default()
-        };
-        let noted = self.commit_metadata(Operation::SetRelation(request)).await;
+        let request = build!(SetRelation { user: "friend".into(), remark: Some(remark.clone()) });
+        let noted = self.commit_metadata(Request::SetRelation(request)).await;
         self.remark = noted.then_some(remark);
     }
 
     /// Commits a metadata change; `false` if the run ends before the outcome is known.
-    async fn commit_metadata(&mut self, operation: Operation) -> bool {
+    async fn commit_metadata(&mut self, operation: Request) -> bool {
         match self.retry_until_known(operation).await {
-            Some((Ok(OkBody::Noted(noted)), _)) => {
+            Some((Ok(Response::Done(noted)), _)) => {
                 self.client.applied = self.client.applied.max(noted.applied);
                 true
             }
@@ -150,7 +147,7 @@ impl Editor {
     /// Records a change. A recall that is retried after the dedup window finds no message.
     fn record_change(&mut self, seq: u64, body: Option<String>, outcome: Option<Settled>) {
         match outcome {
-            Some((Ok(OkBody::Changed(changed)), _)) => {
+            Some((Ok(Response::Changed(changed)), _)) => {
                 self.client.applied = self.client.applied.max(changed.applied);
             }
             Some((Err(ErrorCode::NotFound), true)) if body.is_none() => {}
@@ -166,21 +163,19 @@ impl Editor {
         self.messages.insert(seq, body);
     }
 
-    async fn retry_until_known(&mut self, operation: Operation) -> Option<Settled> {
+    async fn retry_until_known(&mut self, operation: Request) -> Option<Settled> {
         self.client.retry_until_known(operation, Until::Stopped).await
     }
 
     /// Checks that one node's history and queue reflect all acknowledged changes.
     async fn read(&mut self) {
         let Ok(mut connection) = self.client.connect_anywhere().await else { return };
-        let history = History {
+        let history = build!(History {
             conversation: self.conversation.clone(),
-            before: None,
-            after: None,
             limit: Some(500),
-            applied: Some(self.client.applied),
-        };
-        if let Ok(OkBody::History(page)) = connection.call(Operation::History(history)).await {
+            applied: Some(self.client.applied)
+        });
+        if let Ok(Response::HistoryPage(page)) = connection.call(Request::History(history)).await {
             let found: BTreeMap<u64, Option<&str>> =
                 page.messages.iter().map(|message| (message.seq, message.body.text())).collect();
             let body_at = |seq: &u64| found.get(seq).copied().flatten();
@@ -191,22 +186,25 @@ impl Editor {
             }
             let tracked = page.messages.iter().filter(|one| self.messages.contains_key(&one.seq));
             for message in tracked {
-                let mut reactions = message.more.iter().flat_map(|more| &more.reactions);
-                if reactions.any(|one| one.mine) != self.reacted.contains(&message.seq) {
+                if message.reactions.iter().any(|one| one.mine)
+                    != self.reacted.contains(&message.seq)
+                {
                     self.violate(format!("other reactions than there are: {message:?}"));
                 }
             }
         }
-        let request = Relations { applied: Some(self.client.applied), ..Relations::default() };
-        if let Ok(OkBody::Relations(page)) = connection.call(Operation::Relations(request)).await {
+        let request = build!(Relations { applied: Some(self.client.applied) });
+        if let Ok(Response::RelationsPage(page)) =
+            connection.call(Request::Relations(request)).await
+        {
             let found = page.relations.first().and_then(|relation| relation.remark.clone());
             if self.remark.is_some() && found != self.remark {
                 self.violate(format!("relations show {found:?}, not {:?}", self.remark));
             }
         }
         let after = self.client.random.within(0, 50);
-        let pull = Pull { after, applied: Some(self.client.applied), ..Pull::default() };
-        if let Ok(OkBody::Page(page)) = connection.call(Operation::Pull(pull)).await {
+        let pull = build!(Pull { after, applied: Some(self.client.applied) });
+        if let Ok(Response::QueuePage(page)) = connection.call(Request::Pull(pull)).await {
             for item in &page.items {
                 let (ItemContent::Message { message, .. } | ItemContent::Edit { message, .. }) =
                     &item.content

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roost_protocol::request::{Connect, Ping};
-use roost_protocol::{CompactString, Device, DeviceKind, Encoding, ItemContent, OkBody, Operation};
+use roost_protocol::{
+    CompactString, Connect, Device, DeviceKind, Encoding, ItemContent, Ping, Request, Response,
+    build,
+};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
@@ -86,7 +88,7 @@ impl IdleDevice {
 
     async fn session(&self, connection: &mut Connection) -> Result<(), String> {
         match connection.call(self.connect()).await {
-            Ok(OkBody::Connected(connected)) => {
+            Ok(Response::Connected(connected)) => {
                 let mut memory = self.memory.lock();
                 if connected.restored {
                     memory.messages.clear();
@@ -101,7 +103,7 @@ impl IdleDevice {
         let mut pinged = Instant::now();
         while !connection.has_ended() {
             if pinged.elapsed() >= PING_INTERVAL {
-                if connection.call(Operation::Ping(Ping {})).await.is_err() {
+                if connection.call(Request::Ping(Ping::default())).await.is_err() {
                     break;
                 }
                 pinged = Instant::now();
@@ -112,16 +114,15 @@ impl IdleDevice {
         Ok(())
     }
 
-    fn connect(&self) -> Operation {
+    fn connect(&self) -> Request {
         let memory = self.memory.lock();
-        Operation::Connect(Connect {
+        Request::Connect(build!(Connect {
             token: self.token.clone().into(),
-            device: Device { id: CompactString::new(&self.name), kind: DeviceKind::App },
+            device: build!(Device { id: CompactString::new(&self.name), kind: DeviceKind::App }),
             after: Some(memory.after),
-            window: None,
             applied: Some(memory.applied),
-            mark: memory.mark.clone().filter(|_| self.sends_resume_token),
-        })
+            mark: memory.mark.clone().filter(|_| self.sends_resume_token)
+        }))
     }
 
     fn store_pushes(&self, connection: &mut Connection) -> Result<(), String> {

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use roost::keys::TokenKeys;
 use roost_checker::history::Op;
-use roost_protocol::request::{CreateConversation, History, Pull, SendMessage};
+use roost_config::keys::TokenKeys;
 use roost_protocol::{
-    CompactString, ConversationKind, ErrorCode, ItemContent, Message, OkBody, Operation, Target,
+    CompactString, ConversationKind, CreateConversation, ErrorCode, History, ItemContent, Message,
+    Pull, Request, Response, SendMessage, Target, build,
 };
 use roost_storage::Fault;
 use roost_storage::command::Command;
@@ -54,14 +54,12 @@ fn guest() -> UserId {
     UserId::new(GUEST).expect("a short name")
 }
 
-fn send_request(target: Target, client_id: &str, body: &str) -> Operation {
-    Operation::Send(SendMessage {
+fn send_request(target: Target, client_id: &str, body: &str) -> Request {
+    Request::Send(build!(SendMessage {
         target,
         client_id: client_id.into(),
-        body: body.to_owned().into_bytes().into(),
-        content_type: None,
-        ttl_ms: None,
-    })
+        body: body.to_owned().into_bytes().into()
+    }))
 }
 
 fn is_sent_by(message: &Message, name: &str) -> bool {
@@ -121,19 +119,17 @@ impl DeletionScenario {
 
     /// The host makes their group.
     async fn create(&mut self) -> CompactString {
-        let request = CreateConversation {
+        let request = build!(CreateConversation {
             kind: ConversationKind::Group,
             members: vec![GUEST.into()],
-            name: None,
-            retention: None,
-            client_id: "group".into(),
-        };
+            client_id: "group".into()
+        });
         match self
             .host
-            .retry_until_known(Operation::CreateConversation(request), Until::Answered)
+            .retry_until_known(Request::CreateConversation(request), Until::Answered)
             .await
         {
-            Some((Ok(OkBody::Created(created)), _)) => created.conversation,
+            Some((Ok(Response::Created(created)), _)) => created.conversation,
             other => panic!("the host's group was not created: {other:?}"),
         }
     }
@@ -153,7 +149,7 @@ impl DeletionScenario {
                 .retry_until_known(send_request(target, &body, &body), Until::Answered)
                 .await
             {
-                Some((Ok(OkBody::Sent(sent)), _)) => {
+                Some((Ok(Response::Sent(sent)), _)) => {
                     self.sent.insert((sent.conversation, sent.seq), body);
                 }
                 _ if is_guest => return,
@@ -171,8 +167,7 @@ impl DeletionScenario {
     ) -> Result<(), String> {
         let applied = backend.store.applied_state().applied.map_or(0, |position| position.index);
         (self.guest.applied, self.host.applied) = (applied, applied);
-        match self.guest.retry_until_known(Operation::Pull(Pull::default()), Until::Answered).await
-        {
+        match self.guest.retry_until_known(Request::Pull(Pull::default()), Until::Answered).await {
             Some((Err(ErrorCode::Unauthorized), _)) => {
                 self.check_history(keeps_guest_messages).await
             }
@@ -208,7 +203,7 @@ impl DeletionScenario {
         // The old guest may have used this client id.
         let first = send_request(Target::User(HOST.into()), &format!("{GUEST}-1"), "new");
         let sent = match self.guest.retry_until_known(first, Until::Answered).await {
-            Some((Ok(OkBody::Sent(sent)), _)) => sent,
+            Some((Ok(Response::Sent(sent)), _)) => sent,
             Some((Err(ErrorCode::Unauthorized), _)) if self.has_clock_jumps => return Ok(()),
             other => return Err(format!("the new guest's message got {other:?}")),
         };
@@ -219,10 +214,9 @@ impl DeletionScenario {
             return Err("the new guest's message did not reach the host".to_owned());
         }
         let mut seen = history(&mut self.guest, &sent.conversation).await?;
-        let pull = Pull { applied: Some(sent.applied), ..Pull::default() };
-        let page = match self.guest.retry_until_known(Operation::Pull(pull), Until::Answered).await
-        {
-            Some((Ok(OkBody::Page(page)), _)) => page,
+        let pull = build!(Pull { applied: Some(sent.applied) });
+        let page = match self.guest.retry_until_known(Request::Pull(pull), Until::Answered).await {
+            Some((Ok(Response::QueuePage(page)), _)) => page,
             other => return Err(format!("the new guest's queue: {other:?}")),
         };
         seen.extend(page.items.into_iter().filter_map(|item| match item.content {
@@ -240,18 +234,16 @@ impl DeletionScenario {
 async fn history(client: &mut Client, id: &CompactString) -> Result<Vec<Message>, String> {
     let mut all: Vec<Message> = Vec::new();
     loop {
-        let request = History {
+        let request = build!(History {
             conversation: id.clone(),
-            before: None,
             after: Some(all.last().map_or(0, |message| message.seq)),
-            limit: None,
-            applied: Some(client.applied),
+            applied: Some(client.applied)
+        });
+        let page = match client.retry_until_known(Request::History(request), Until::Answered).await
+        {
+            Some((Ok(Response::HistoryPage(page)), _)) => page,
+            other => return Err(format!("{}'s history of {id}: {other:?}", client.user)),
         };
-        let page =
-            match client.retry_until_known(Operation::History(request), Until::Answered).await {
-                Some((Ok(OkBody::History(page)), _)) => page,
-                other => return Err(format!("{}'s history of {id}: {other:?}", client.user)),
-            };
         all.extend(page.messages);
         if !page.more {
             return Ok(all);

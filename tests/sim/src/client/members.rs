@@ -1,8 +1,7 @@
 //! Membership changes: a client adds users to a group, removes some, or leaves.
 
 use roost_checker::history::{Answer, Op};
-use roost_protocol::request::{ChangeMembers, Leave};
-use roost_protocol::{CompactString, OkBody, Operation};
+use roost_protocol::{AddMembers, CompactString, Leave, RemoveMembers, Request, Response, build};
 
 use super::Client;
 use crate::connection::Connection;
@@ -30,7 +29,7 @@ impl Client {
         let (op, operation, joins) = match self.random.within(0, 9) {
             0..5 => (
                 Op::AddMembers { user, conversation: conversation.clone(), members: users.clone() },
-                Operation::AddMembers(ChangeMembers { conversation: id, members }),
+                Request::AddMembers(build!(AddMembers { conversation: id, members })),
                 true,
             ),
             5..8 => (
@@ -39,18 +38,18 @@ impl Client {
                     conversation: conversation.clone(),
                     members: users.clone(),
                 },
-                Operation::RemoveMembers(ChangeMembers { conversation: id, members }),
+                Request::RemoveMembers(build!(RemoveMembers { conversation: id, members })),
                 false,
             ),
             _ => {
                 users = vec![user.clone()];
                 let op = Op::Leave { user, conversation: conversation.clone() };
-                (op, Operation::Leave(Leave { conversation: id }), false)
+                (op, Request::Leave(build!(Leave { conversation: id })), false)
             }
         };
         let call = self.shared.record.begin(caller, op);
         match connection.call(operation).await {
-            Ok(OkBody::Members(members)) => {
+            Ok(Response::MembersCount(members)) => {
                 self.applied = self.applied.max(members.applied);
                 self.record_members(&conversation, &users, joins);
                 self.shared.record.ok(caller, call, Answer::Members { count: members.members });

@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-use roost_protocol::request::Connect;
-use roost_protocol::{CompactString, Device, DeviceKind, Encoding, ErrorCode, OkBody, Operation};
+use roost_protocol::{
+    CompactString, Connect, Device, DeviceKind, Encoding, ErrorCode, Request, Response, build,
+};
 use tokio::time::sleep;
 
 use super::Client;
@@ -15,7 +16,7 @@ use crate::record::Caller;
 const CONNECT_AFTER_FAULTS: Duration = Duration::from_secs(1);
 
 /// An operation's result, and whether an earlier attempt had an unknown outcome.
-pub(super) type Settled = (Result<OkBody, ErrorCode>, bool);
+pub(super) type Settled = (Result<Response, ErrorCode>, bool);
 
 /// How long an operation is repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +31,7 @@ impl Client {
     /// Retries on any node until the outcome is known or the token is rejected; `None` if the run ends.
     pub(super) async fn retry_until_known(
         &mut self,
-        operation: Operation,
+        operation: Request,
         until: Until,
     ) -> Option<Settled> {
         let mut unknown = false;
@@ -74,19 +75,17 @@ impl Client {
         let (net, record) = (shared.net.clone(), shared.record.clone());
         let mut connection = Connection::open(net, record, caller, user.clone(), encoding);
         connection.is_recorded = false;
-        let request = Connect {
+        let request = build!(Connect {
             token: token.clone().into(),
-            device: Device { id: CompactString::new(device), kind: DeviceKind::App },
-            after: None,
+            device: build!(Device { id: CompactString::new(device), kind: DeviceKind::App }),
             window: Some(window),
-            applied: Some(*applied),
-            mark: None,
-        };
+            applied: Some(*applied)
+        });
         let timeout = connection.timeout;
         if self.stopping() {
             connection.timeout = CONNECT_AFTER_FAULTS;
         }
-        let connected = connection.call(Operation::Connect(request)).await;
+        let connected = connection.call(Request::Connect(request)).await;
         connection.timeout = timeout;
         match connected {
             Ok(_) => Ok(connection),

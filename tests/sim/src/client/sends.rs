@@ -7,15 +7,14 @@ use roost_checker::history::{Answer, Op};
 use roost_protocol::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_ID_BYTES, MAX_MENTIONS,
 };
-use roost_protocol::request::SendMessage;
-use roost_protocol::{CompactString, Extras, OkBody, Operation, Post, Target};
+use roost_protocol::{CompactString, Request, Response, SendMessage, Target, build};
 
 use super::{Client, KnownMessage};
 use crate::connection::{CallError, Connection};
 use crate::record::Caller;
 
 /// A send that may have to be repeated.
-pub(super) type PendingSend = Operation;
+pub(super) type PendingSend = Request;
 
 impl Client {
     fn next_send(&mut self) -> PendingSend {
@@ -49,21 +48,24 @@ impl Client {
         let lifetimes = [300, 5_000, 60_000, 2 * 3_600_000, 10 * 24 * 3_600_000];
         let ttl_ms = self.random.percent(20).then(|| *self.random.pick(&lifetimes));
         let has_extras = !self.only_new && self.random.percent(self.shared.other_ops_percent);
-        let extras = if has_extras { self.extras(&target) } else { Extras::default() };
+        let extras = if has_extras { self.extras(&target) } else { SendMessage::default() };
         if has_extras && self.random.within(0, 199) == 0 {
             body += &"y".repeat(MAX_BODY_BYTES - body.len());
         }
         let content_type = has_extras.then(|| self.text(MAX_CONTENT_TYPE_BYTES));
         let content_type = content_type.filter(|text| !text.is_empty());
-        let message =
-            SendMessage { target, client_id, body: body.into_bytes().into(), content_type, ttl_ms };
-        match extras == Extras::default() {
-            true => Operation::Send(message),
-            false => Operation::Post(Post { message, extras: Box::new(extras) }),
-        }
+        Request::Send(build!(SendMessage {
+            target,
+            client_id,
+            body: body.into_bytes().into(),
+            content_type,
+            ttl_ms,
+            ..extras
+        }))
     }
 
-    fn extras(&mut self, target: &Target) -> Extras {
+    /// A message that has only its rarely used fields.
+    fn extras(&mut self, target: &Target) -> SendMessage {
         let newest = match target {
             Target::Conversation(id) => {
                 let all = self.shared.messages.lock();
@@ -79,12 +81,12 @@ impl Client {
             let unknown_user = |n| CompactString::new(format!("{n:x>MAX_ID_BYTES$}"));
             mentions.extend((mentions.len()..MAX_MENTIONS).map(unknown_user));
         }
-        Extras {
+        build!(SendMessage {
             reply_to: newest.filter(|_| self.random.percent(40)),
             mentions,
             data: self.data(),
-            silent: self.random.percent(20),
-        }
+            silent: self.random.percent(20)
+        })
     }
 
     /// Application data: none, a little, or as much as there may be.
@@ -127,7 +129,7 @@ impl Client {
     }
 
     /// Records an invocation and returns its call ID.
-    pub(super) fn begin(&self, caller: Caller, operation: &Operation) -> u64 {
+    pub(super) fn begin(&self, caller: Caller, operation: &Request) -> u64 {
         self.shared.record.begin(caller, Op::of(&self.user, &self.device, operation))
     }
 
@@ -137,10 +139,10 @@ impl Client {
         caller: Caller,
         call: u64,
         send: PendingSend,
-        result: Result<OkBody, CallError>,
+        result: Result<Response, CallError>,
     ) -> bool {
         match result {
-            Ok(ref ok @ OkBody::Sent(ref sent)) => {
+            Ok(ref ok @ Response::Sent(ref sent)) => {
                 self.applied = self.applied.max(sent.applied);
                 self.last_acked = Some(send);
                 let (conversation, sender) = (sent.conversation.clone(), self.user.clone());

@@ -7,15 +7,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use roost_protocol::added::{AddedAnswer, Append, Join, Partial, PartialText, Report, Signal};
-use roost_protocol::current::{MarkRead, Readers};
-use roost_protocol::request::{Edit, SendMessage};
-use roost_protocol::{AnyAnswer, Body, CompactString, ErrorCode, OkBody, Operation, Target, build};
+use roost_protocol::{
+    Append, Body, CompactString, Edit, ErrorCode, Join, MarkRead, Partial, PartialText, Readers,
+    Report, Request, Response, SendMessage, Signal, Target, build,
+};
 use roost_storage::Fault;
-use roost_storage::command::{Attempt, Command, Creation, Details, Reply};
+use roost_storage::command::{Attempt, Command, Reply};
+use roost_storage::conversations::{ConversationKind, Creation, Details, Terms};
 use roost_storage::limits::DEDUP_WINDOW_MS;
-use roost_storage::model::{ConversationKind, Progress, Retention, Terms};
-use roost_storage::store::{Streaming, View};
+use roost_storage::messages::Progress;
+use roost_storage::retention::Retention;
+use roost_storage::signals::Streaming;
+use roost_storage::store::View;
 use tokio::time::{Instant, sleep};
 
 use super::Client;
@@ -74,16 +77,15 @@ impl Streamer {
 
     async fn stream(mut self) {
         for n in 0.. {
-            let send = SendMessage {
+            let send = build!(SendMessage {
                 target: Target::Conversation(self.conversation.clone()),
                 client_id: format!("start-{n}").into(),
-                body: Body::from(START.as_bytes().to_vec()).streaming(true),
-                content_type: None,
-                ttl_ms: None,
-            };
+                body: Body::from(START.as_bytes().to_vec()),
+                streaming: true
+            });
             let sent =
-                match self.client.retry_until_known(Operation::Send(send), Until::Stopped).await {
-                    Some((Ok(OkBody::Sent(sent)), _)) => sent,
+                match self.client.retry_until_known(Request::Send(send), Until::Stopped).await {
+                    Some((Ok(Response::Sent(sent)), _)) => sent,
                     Some((result, _)) => {
                         return self.violate(format!("no message began: {result:?}"));
                     }
@@ -124,8 +126,8 @@ impl Streamer {
                 let mut chunk = Append::default();
                 (chunk.conversation, chunk.seq) = (self.conversation.clone(), seq);
                 (chunk.offset, chunk.body) = (offset as u64, text[offset..end].to_owned());
-                match connection.call_added(chunk).await {
-                    Ok(AnyAnswer::Added(AddedAnswer::Appended(appended))) => {
+                match connection.call(chunk.into()).await {
+                    Ok(Response::Appended(appended)) => {
                         offset = usize::try_from(appended.offset).unwrap_or(usize::MAX);
                     }
                     Err(CallError::Answered(error)) if error.code == ErrorCode::BadRequest => {
@@ -151,9 +153,9 @@ impl Streamer {
     async fn finish(&mut self, seq: u64, full_text: String) {
         let (conversation, client_id) = (self.conversation.clone(), format!("end-{seq}").into());
         let edit =
-            Edit { conversation, seq, client_id, body: full_text.clone().into_bytes().into() };
-        match self.client.retry_until_known(Operation::Edit(edit), Until::Stopped).await {
-            Some((Ok(OkBody::Changed(changed)), _)) => {
+            build!(Edit { conversation, seq, client_id, body: Some(full_text.clone().into()) });
+        match self.client.retry_until_known(Request::Edit(edit), Until::Stopped).await {
+            Some((Ok(Response::Changed(changed)), _)) => {
                 self.client.applied = self.client.applied.max(changed.applied);
             }
             Some((result, _)) => {
@@ -175,7 +177,7 @@ impl Streamer {
             // Joining again changes nothing, and the node has applied it when it answers.
             let mut join = Join::default();
             join.conversation = self.conversation.clone();
-            let joined = connection.call_added(join).await;
+            let joined = connection.call(join.into()).await;
             let mut rounds =
                 if self.check("joining", &joined) { self.client.random.within(1, 30) } else { 0 };
             while rounds > 0 && !connection.has_ended() && !self.client.stopping() {
@@ -203,12 +205,12 @@ impl Streamer {
             0 => {
                 let mut report = Report::default();
                 report.user = Some(STREAMER.into());
-                self.check("a report", &connection.call_added(report).await);
+                self.check("a report", &connection.call(report.into()).await);
             }
             1 => {
                 let mut signal = Signal::default();
                 (signal.conversation, signal.kind) = (self.conversation.clone(), "stop".into());
-                self.check("a signal", &connection.call_added(signal).await);
+                self.check("a signal", &connection.call(signal.into()).await);
             }
             2 | 3 => self.mark_read(connection).await,
             _ => {
@@ -247,8 +249,8 @@ impl Streamer {
     async fn partial(&self, connection: &mut Connection, seq: u64) -> Option<PartialText> {
         let mut partial = Partial::default();
         (partial.conversation, partial.seq) = (self.conversation.clone(), seq);
-        match connection.call_added(partial).await {
-            Ok(AnyAnswer::Added(AddedAnswer::Partial(text))) => return Some(text),
+        match connection.call(partial.into()).await {
+            Ok(Response::PartialText(text)) => return Some(text),
             // The listener's node may be behind.
             Err(CallError::Answered(error))
                 if error.code == ErrorCode::NotFound && self.client.user == LISTENER => {}

@@ -4,8 +4,10 @@
 use std::time::Duration;
 
 use roost_checker::history::Answer;
-use roost_protocol::request::{ChangeMembers, CreateConversation};
-use roost_protocol::{CompactString, ConversationKind, OkBody, Operation};
+use roost_protocol::{
+    AddMembers, CompactString, ConversationKind, CreateConversation, RemoveMembers, Request,
+    Response, build,
+};
 use tokio::time::sleep;
 
 use super::Client;
@@ -28,14 +30,11 @@ pub(crate) async fn toggle_member([mut first, mut second]: [Client; 2], backend:
         sleep(PAUSE).await;
         let Some(here) = first.connect_at_random().await else { continue };
         let Some(conversation) = &group else {
-            let create = Operation::CreateConversation(CreateConversation {
+            let create = Request::CreateConversation(build!(CreateConversation {
                 kind: ConversationKind::Group,
-                members: Vec::new(),
-                name: None,
-                retention: None,
-                client_id: first.client_id(),
-            });
-            if let Some(OkBody::Created(created)) = first.call_once(here, create).await {
+                client_id: first.client_id()
+            }));
+            if let Some(Response::Created(created)) = first.call_once(here, create).await {
                 group = Some(created.conversation);
             }
             continue;
@@ -44,9 +43,17 @@ pub(crate) async fn toggle_member([mut first, mut second]: [Client; 2], backend:
             here.0.leave(false);
             continue;
         };
-        let change =
-            ChangeMembers { conversation: conversation.clone(), members: vec![member.clone()] };
-        let mut changes = [Operation::AddMembers(change.clone()), Operation::RemoveMembers(change)];
+        let members = vec![member.clone()];
+        let mut changes = [
+            Request::AddMembers(build!(AddMembers {
+                conversation: conversation.clone(),
+                members: members.clone()
+            })),
+            Request::RemoveMembers(build!(RemoveMembers {
+                conversation: conversation.clone(),
+                members
+            })),
+        ];
         if first.random.percent(25) {
             changes.reverse();
         }
@@ -76,8 +83,8 @@ impl Client {
     async fn call_once(
         &self,
         (mut connection, caller): (Connection, Caller),
-        operation: Operation,
-    ) -> Option<OkBody> {
+        operation: Request,
+    ) -> Option<Response> {
         let call = self.begin(caller, &operation);
         let result = connection.call(operation).await;
         connection.leave(false);

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
-use roost::node::begin_restored_history;
 use roost_cluster::{MemberNode, replay, state_part};
+use roost_node::begin_restored_history;
 use roost_storage::files::bucket::ObjectName;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::fs::{Disk, OpenMode};

@@ -7,9 +7,8 @@ use roost_storage::imports::{
     Description, Import, ImportedMember, ImportedMessage, MAX_STEP_MESSAGES, Position, Source,
     Stage, Step,
 };
-use roost_storage::limits::MAX_BODY_BYTES;
+use roost_storage::messages::{HistoryRange, MAX_BODY_BYTES};
 use roost_storage::model::ClientId;
-use roost_storage::store::HistoryRange;
 
 use crate::epilogue::user;
 use crate::world::World;

@@ -1,12 +1,14 @@
 //! A backend's own state, which a restore does not roll back: IDs and its feed position.
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use roost::edge::LocalEdge;
+use roost_edge::LocalEdge;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Attempt, Command, Reply};
-use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, FileId, Reported, Retention, UserId,
-};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::files::FileId;
+use roost_storage::model::{ClientId, ConversationId, UserId};
+use roost_storage::reports::Reported;
+use roost_storage::retention::Retention;
 use roost_storage::store::Store;
 use serde_json::{Value, from_value, json};
 

@@ -202,7 +202,9 @@ pub(crate) const PACKAGES: [Package; 26] = [
         folder: "tests/sim/",
         // Whole nodes, on a network, disks and clocks of its own.
         may_import: &[
-            "roost",
+            "roost-config",
+            "roost-edge",
+            "roost-node",
             "roost-storage",
             "roost-cluster",
             "roost-protocol",
@@ -222,7 +224,7 @@ pub(crate) const PACKAGES: [Package; 26] = [
     Package {
         name: "roost-bench",
         folder: "bench/",
-        may_import: &["roost", "roost-protocol", "roost-tools", "roost-launcher"],
+        may_import: &["roost-config", "roost-protocol", "roost-tools", "roost-launcher"],
         must_not_use: &[],
     },
     Package {

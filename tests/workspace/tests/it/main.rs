@@ -3,7 +3,6 @@
 mod names;
 mod sources;
 
-mod boundary;
 mod cycles;
 mod features;
 mod imports;

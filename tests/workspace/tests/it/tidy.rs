@@ -111,8 +111,7 @@ const PRIVATE_WORDS: [(&str, &str); 10] = [
     ("wish", "request or preference"),
 ];
 /// Released names that contain one, and cannot change.
-const RELEASED_NAMES: [&str; 5] =
-    ["Mend", "Patience", "TRANSFER_PATIENCE", "Wish", "is_mending_due"];
+const RELEASED_NAMES: [&str; 2] = ["Mend", "Wish"];
 
 /// The lowercase words of a name in snake case or camel case.
 fn words_of(name: &str) -> Vec<String> {

@@ -9,7 +9,7 @@ use axum::http::header::{
 use axum::http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use roost_config::quote::is_control;
-use roost_protocol::current::Attachment;
+use roost_protocol::Attachment;
 
 /// The characters to percent-encode in a parameter value: a superset of RFC 8187's.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');

@@ -6,8 +6,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use roost_protocol::current::{Item, ItemContent, ItemsPush, Push};
-use roost_protocol::{CloseCode, ErrorBody, Framing, build};
+use roost_protocol::{CloseCode, ErrorBody, Framing, Item, ItemContent, ItemsPush, Push, build};
 use roost_service::devices::resume::Numbers;
 use roost_service::queues::PushPage;
 use roost_service::queues::encoded::{EncodedPage, FRAME_BYTES, ITEM_BYTES};

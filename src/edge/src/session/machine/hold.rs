@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 use roost_cluster::{Committed, MAX_DEFERRAL, SubmitError};
-use roost_protocol::current::{RequestKind, Response};
+use roost_protocol::{RequestKind, Response};
 use roost_service::requests::write::response;
 use roost_storage::command::Reply;
 

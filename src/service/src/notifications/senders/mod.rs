@@ -31,13 +31,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use roost_cluster::jobs::{self, Job};
-use roost_protocol::ErrorBody;
-use roost_protocol::current::SetPush;
+use roost_protocol::{ErrorBody, SetPush};
 use roost_storage::background;
-use roost_storage::feed::{Webhook, WebhookSettings};
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
+use roost_storage::webhooks::{Webhook, WebhookSettings};
 
 use self::settings::Settings;
 use super::push::PushToken;

@@ -7,9 +7,9 @@ use std::time::Duration;
 use roost_cluster::jobs;
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
-use roost_storage::feed::Webhook;
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
+use roost_storage::webhooks::Webhook;
 use tokio::task::{Id, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -2,9 +2,7 @@
 //!
 //! Users choose the endpoints, so each is checked when it is registered and again before every request.
 
-use std::collections::HashMap;
-
-use parking_lot::Mutex;
+use quick_cache::sync::Cache;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use reqwest::{StatusCode, Url};
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -133,7 +131,7 @@ pub(crate) struct Client {
     hosts: Vec<String>,
     reach: Reach,
     /// The `Authorization` for each origin, and when it was signed, in seconds since the Unix epoch.
-    signed: Mutex<HashMap<String, (String, u64)>>,
+    signed: Cache<String, (String, u64)>,
 }
 
 impl Client {
@@ -143,7 +141,7 @@ impl Client {
             &service.network,
             Profile::vendor(reach.clone(), STALL_TIMEOUT),
         )?;
-        Ok(Self { http, hosts: settings.hosts(), settings, reach, signed: Mutex::default() })
+        Ok(Self { http, hosts: settings.hosts(), settings, reach, signed: Cache::new(MAX_ORIGINS) })
     }
 
     /// The entry of `hosts` that a subscription matches. Users choose the rest of the endpoint.
@@ -156,20 +154,16 @@ impl Client {
 
     fn authorization(&self, endpoint: &Url) -> Result<String, String> {
         let (origin, now_s) = (endpoint.origin().ascii_serialization(), unix_ms() / 1_000);
-        let mut signed = self.signed.lock();
-        if let Some((header, at_s)) = signed.get(&origin)
-            && (*at_s..at_s + VAPID_LIFETIME_S / 2).contains(&now_s)
+        if let Some((header, at_s)) = self.signed.get(&origin)
+            && (at_s..at_s + VAPID_LIFETIME_S / 2).contains(&now_s)
         {
-            return Ok(header.clone());
+            return Ok(header);
         }
         let WebPush { key, subject, .. } = &self.settings;
         let claims = json!({ "aud": origin, "exp": now_s + VAPID_LIFETIME_S, "sub": subject });
         let token = key.sign(&json!({ "typ": "JWT", "alg": "ES256" }), &claims)?;
         let header = format!("vapid t={token}, k={}", key.public_text());
-        if signed.len() >= MAX_ORIGINS {
-            signed.clear();
-        }
-        signed.insert(origin, (header.clone(), now_s));
+        self.signed.insert(origin, (header.clone(), now_s));
         Ok(header)
     }
 

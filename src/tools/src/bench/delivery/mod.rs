@@ -35,7 +35,6 @@ const DRAIN_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A delivery workload. Users are numbered from 0, and each has one device online.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Plan {
     /// The number of users.
     pub users: usize,
@@ -111,7 +110,6 @@ impl Plan {
 
 /// The result of a run.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Results<C> {
     /// The measured time in seconds.
     pub seconds: f64,

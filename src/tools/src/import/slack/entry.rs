@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 
-use roost_storage::limits::{MAX_MENTIONS, MAX_REACTION_BYTES, MAX_REACTIONS};
+use roost_storage::messages::MAX_MENTIONS;
+use roost_storage::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS};
 use serde_json::{Value, json};
 
 use super::blocks::collect_text;

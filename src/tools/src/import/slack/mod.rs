@@ -13,7 +13,8 @@ use std::io::{BufReader, Read as _};
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use roost_storage::limits::{MAX_DATA_BYTES, MAX_PICTURE_BYTES};
+use roost_storage::conversations::MAX_PICTURE_BYTES;
+use roost_storage::messages::MAX_DATA_BYTES;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization as _;

@@ -1,15 +1,15 @@
 //! Records the generator's value coverage for conversation creation, and for the commands of state machine version 10.
 
-use roost_storage::command::{Amendment, Attempt, Creation, Details};
-use roost_storage::limits::{
-    MAX_BODY_BYTES, MAX_CONVERSATION_KEY_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES,
-    MAX_PICTURE_BYTES, MAX_REASON_BYTES,
+use roost_storage::command::Attempt;
+use roost_storage::conversations::{
+    ConversationKind, Creation, Details, MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES,
+    MAX_PICTURE_BYTES,
 };
-use roost_storage::messages::StreamingEnd;
-use roost_storage::model::{
-    ClientId, ConversationKind, Progress, Replies, Reported, Retention, Tone, UserId,
-};
-use roost_storage::reports::MessageReport;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::messages::{Amendment, MAX_BODY_BYTES, Progress, Replies, StreamingEnd, Tone};
+use roost_storage::model::{ClientId, UserId};
+use roost_storage::reports::{MAX_REASON_BYTES, MessageReport, Reported};
+use roost_storage::retention::Retention;
 
 use super::Seen;
 

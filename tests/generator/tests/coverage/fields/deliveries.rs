@@ -1,13 +1,13 @@
 //! Records the generator's value coverage for webhook deliveries, sign-outs and linked devices.
 
-use roost_storage::command::{Link, Linking, Relayed};
-use roost_storage::feed::{Answer, FullAnswer};
-use roost_storage::limits::{
-    MAX_ANSWERS, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_LINK_BYTES,
-    MAX_MENTIONS,
+use roost_storage::bots::{Answer, FullAnswer, MAX_ANSWERS};
+use roost_storage::files::Files;
+use roost_storage::messages::{
+    Extras, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS,
 };
-use roost_storage::model::{DeviceId, Extras, Files, UserId, WebhookId};
+use roost_storage::model::{DeviceId, UserId, WebhookId};
 use roost_storage::users::AccessChange;
+use roost_storage::wechat::{Link, Linking, MAX_LINK_BYTES, Relayed};
 
 use super::Seen;
 

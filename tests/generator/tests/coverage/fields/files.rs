@@ -1,11 +1,11 @@
 //! Records the generator's value coverage for uploads and message attachments.
 
 use roost_storage::files::bucket::{BucketCommand, Destination, MAX_BUCKET_URL_BYTES, MoveStep};
-use roost_storage::files::{FILES_PER_STEP, FileCommand, MAX_UPLOAD_METADATA_BYTES};
-use roost_storage::limits::{
-    MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS,
+use roost_storage::files::{
+    Attachment, FILES_PER_STEP, FileCommand, FileRef, Files, Holder, MAX_FILE_NAME_BYTES,
+    MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS, MAX_UPLOAD_METADATA_BYTES, Upload,
 };
-use roost_storage::model::{Attachment, FileRef, Files, Holder, Upload};
+use roost_storage::messages::MAX_CONTENT_TYPE_BYTES;
 
 use super::Seen;
 

@@ -2,9 +2,9 @@
 
 use roost_generator::Kind;
 use roost_storage::command::Command;
+use roost_storage::conversations::ConversationKind;
 use roost_storage::governance::{Allowed, Governance, MAX_LABEL_BYTES, MAX_SLOW_MS, Permission};
 use roost_storage::messages::{MAX_SOURCES_BYTES, SOURCES_KEY};
-use roost_storage::model::ConversationKind;
 
 use super::Seen;
 

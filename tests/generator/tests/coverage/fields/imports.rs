@@ -1,12 +1,19 @@
 //! Records which variants and field values of import commands the generator has covered.
 
+use roost_storage::conversations::{
+    MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PINNED,
+};
+use roost_storage::files::Files;
 use roost_storage::imports::{
     Description, Import, ImportedMember, ImportedMessage, ImportedRelation, MAX_STEP_MEMBERS,
     MAX_STEP_MESSAGES, MAX_STEP_REACTIONS, Source, Step,
 };
 use roost_storage::limits::*;
-use roost_storage::messages::MAX_OWN_UNREAD;
-use roost_storage::model::{Files, Retention, Role};
+use roost_storage::members::{MAX_BANNED, Role};
+use roost_storage::messages::{MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_OWN_UNREAD};
+use roost_storage::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS};
+use roost_storage::relations::MAX_GREETING_BYTES;
+use roost_storage::retention::Retention;
 
 use super::{CONTENT, Seen};
 
@@ -68,7 +75,6 @@ impl Seen {
             Import::AdoptUnchanged { .. } => "unchanged",
             Import::ReplaceProfile { .. } => "profile",
             Import::Restrict { .. } => "restrict",
-            _ => panic!("{import:?} is not listed"),
         };
         if self.current.is_some_and(|(_, is_accepted)| is_accepted) {
             let all = "user contact block request remark direct keyed messages open members cancel details discard conditional adopt unchanged profile restrict governed pair";

@@ -1,17 +1,18 @@
 //! Records the generator's value coverage for conversation descriptions, permissions (`Terms`), retention, webhook
-//! settings and metadata keys (`About`).
+//! settings and metadata keys (`MetadataKey`).
 
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use roost_storage::command::Description;
-use roost_storage::feed::WebhookSettings;
-use roost_storage::limits::{
-    MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_URL_BYTES, MAX_WEBHOOK_KINDS,
-    MAX_WEBHOOK_SECRETS,
+use roost_storage::conversations::{
+    ConversationUpdate, MAX_NAME_BYTES, MAX_PICTURE_BYTES, Terms, Who,
 };
-use roost_storage::model::{Retention, Terms, Who};
-use roost_storage::note::About;
+use roost_storage::messages::MAX_DATA_BYTES;
+use roost_storage::retention::Retention;
+use roost_storage::store::MetadataKey;
+use roost_storage::webhooks::{
+    MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, WebhookSettings,
+};
 
 use super::Seen;
 
@@ -29,7 +30,10 @@ impl Seen {
         self.size("data", bytes, MAX_DATA_BYTES);
     }
 
-    pub(super) fn description(&mut self, Description { name, picture, data, terms }: &Description) {
+    pub(super) fn description(
+        &mut self,
+        ConversationUpdate { name, picture, data, terms }: &ConversationUpdate,
+    ) {
         self.text("name", name.as_ref(), MAX_NAME_BYTES);
         self.text("picture", picture.as_ref(), MAX_PICTURE_BYTES);
         variant!(self, "has data", data, None, Some(data) => self.data(data));
@@ -57,21 +61,21 @@ impl Seen {
         self.text("paused", paused.as_ref(), 256);
     }
 
-    pub(super) fn metadata_key(&mut self, key: &About) {
+    pub(super) fn metadata_key(&mut self, key: &MetadataKey) {
         variant!(self, "about", key,
-            About::Setting(id) => self.id("setting", id.as_str()),
-            About::Device(user, device) => {
+            MetadataKey::Setting(id) => self.id("setting", id.as_str()),
+            MetadataKey::Device(user, device) => {
                 self.user("device.user", user);
                 self.id("device", device.as_str());
             },
-            About::User(user) => self.user("user", user),
-            About::Queues,
-            About::Queue(user) => self.user("queue", user),
-            About::Oldest,
-            About::Webhook(_),
-            About::WebhookDrops(_),
-            About::WebhookBacklog(_),
-            About::Badge(..),
+            MetadataKey::User(user) => self.user("user", user),
+            MetadataKey::Queues,
+            MetadataKey::Queue(user) => self.user("queue", user),
+            MetadataKey::Oldest,
+            MetadataKey::Webhook(_),
+            MetadataKey::WebhookDrops(_),
+            MetadataKey::WebhookBacklog(_),
+            MetadataKey::Badge(..),
         );
     }
 }

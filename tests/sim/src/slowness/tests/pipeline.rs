@@ -3,7 +3,8 @@
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use roost_storage::command::{Attempt, Reply, Target};
+use roost_storage::command::{Attempt, Reply};
+use roost_storage::messages::Target;
 use roost_storage::planted::{self, Bug};
 use tokio::task::JoinHandle;
 
