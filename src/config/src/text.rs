@@ -71,14 +71,10 @@ pub fn read_text(path: &Path) -> io::Result<Zeroizing<String>> {
 
 /// Decodes by the byte-order mark, or else as UTF-8.
 pub fn decode(bytes: &[u8]) -> Option<Zeroizing<String>> {
-    let text = match bytes {
-        [0xFF, 0xFE, units @ ..] => utf16(units, u16::from_le_bytes)?,
-        [0xFE, 0xFF, units @ ..] => utf16(units, u16::from_be_bytes)?,
-        [0xEF, 0xBB, 0xBF, text @ ..] | text => String::from_utf8(text.to_vec()).ok()?,
-    };
-    let text = Zeroizing::new(text);
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    let text = Zeroizing::new(text.into_owned());
     // NULs indicate UTF-16 without a byte-order mark.
-    if text.contains('\0') {
+    if is_malformed || text.contains('\0') {
         return None;
     }
     if !text.contains('\r') {
@@ -86,12 +82,6 @@ pub fn decode(bytes: &[u8]) -> Option<Zeroizing<String>> {
     }
     let lines = Zeroizing::new(text.replace("\r\n", "\n"));
     Some(Zeroizing::new(lines.replace('\r', "\n")))
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (pairs, rest) = bytes.as_chunks();
-    let units = Zeroizing::new(pairs.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
-    rest.is_empty().then(|| String::from_utf16(&units).ok())?
 }
 
 #[cfg(test)]

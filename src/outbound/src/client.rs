@@ -1,6 +1,5 @@
 //! The HTTP client. A request may take any time, but fails once no byte moves for its caller's stall limit.
 
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -11,6 +10,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::BodyExt;
 use parking_lot::Mutex;
+use quick_cache::unsync::Cache;
 use reqwest::header::{CONTENT_LENGTH, RETRY_AFTER};
 use reqwest::{
     Body, Certificate, ClientBuilder, IntoUrl, NoProxy, Proxy, RequestBuilder, Url, redirect,
@@ -60,7 +60,6 @@ pub fn post(url: impl IntoUrl) -> RequestBuilder {
 
 /// Why a request has no usable response. It never shows a URL, which may hold a token.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// No byte moved for this time.
     #[error("the request timed out: no response within {} s", .0.as_secs())]
@@ -107,7 +106,6 @@ impl Network {
 }
 
 /// How one caller's requests differ from another's.
-#[non_exhaustive]
 pub struct Profile {
     reach: Reach,
     stall: Duration,
@@ -148,7 +146,7 @@ pub struct Client {
     /// The newest pools, by whether they use the proxy and whether they are [`Pool::Empty`].
     pools: Mutex<[[Option<reqwest::Client>; 2]; 2]>,
     /// Each origin's state, and when its route (proxy or direct) was chosen.
-    hosts: Mutex<HashMap<String, (Arc<Host>, Instant)>>,
+    hosts: Mutex<Cache<String, (Arc<Host>, Instant)>>,
     /// How often the upload stall timeout has doubled. A draining socket buffer shows no progress, which looks like a
     /// stall on a slow link.
     doublings: AtomicU32,
@@ -191,7 +189,8 @@ impl Client {
     /// # Errors
     /// Why an authority or the proxy cannot be used.
     pub fn new(network: &Network, profile: Profile) -> Result<Self, String> {
-        let (mut network, (pools, hosts, doublings)) = (network.clone(), Default::default());
+        let (mut network, (pools, doublings)) = (network.clone(), Default::default());
+        let hosts = Mutex::new(Cache::new(MAX_HOSTS));
         network.proxy.take_if(|_| profile.has_system_proxy);
         let client = Self { network, profile, pools, hosts, doublings };
         client
@@ -257,7 +256,11 @@ impl Client {
         }
         let is_proxied = self.is_proxied(url).await;
         let mut hosts = self.hosts.lock();
-        let host = match hosts.remove(&origin).filter(|(host, _)| host.is_proxied == is_proxied) {
+        let host = match hosts
+            .remove(&origin)
+            .map(|(_, known)| known)
+            .filter(|(host, _)| host.is_proxied == is_proxied)
+        {
             Some((host, _)) if is_healthy(&host) => host,
             stalled => {
                 let pool =
@@ -265,9 +268,6 @@ impl Client {
                 Arc::new(Host { pool, is_proxied, stalls: 0.into() })
             }
         };
-        if hosts.len() >= MAX_HOSTS {
-            hosts.clear();
-        }
         hosts.insert(origin, (Arc::clone(&host), Instant::now()));
         Ok(host)
     }

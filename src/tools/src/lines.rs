@@ -4,14 +4,14 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::path::Path;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::bufread::MultiGzDecoder;
 
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// Bytes needed to detect a file's format.
 const HEAD_BYTES: u64 = 4;
-/// How much of a text in UTF-16 is decoded at a time.
-const UTF16_CHUNK_BYTES: u64 = 256 * 1024;
+const BUFFER_BYTES: usize = 64 * 1024;
 
 /// Opens a file, or stdin for `-`, decompressing gzip.
 pub(crate) fn open(path: &Path) -> anyhow::Result<Box<dyn BufRead>> {
@@ -44,22 +44,18 @@ pub(crate) struct Lines<'a> {
 }
 
 impl<'a> Lines<'a> {
-    /// Detects the encoding and the line ending.
+    /// Decodes by the byte-order mark, and finds the line ending.
     pub(crate) fn new(input: impl BufRead + 'a) -> anyhow::Result<Self> {
-        let (head, mut input) = peek_header(input)?;
-        match *head {
-            [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] => bail!("it is UTF-32: save it as UTF-8"),
-            [0xff, 0xfe, ..] => input = utf16(input, u16::from_le_bytes)?,
-            [0xfe, 0xff, ..] => input = utf16(input, u16::from_be_bytes)?,
-            [0xef, 0xbb, 0xbf, ..] => input.consume(3),
-            [0, _, ..] | [_, 0, ..] => {
-                bail!("it is UTF-16 without a byte order mark: save it as UTF-8")
-            }
-            _ => {}
-        }
-        // The peeked header is a separate buffer, and usually too short to contain a line ending.
+        let decoded =
+            DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input);
+        let mut input = BufReader::with_capacity(BUFFER_BYTES, decoded);
+        // The first read is usually too short to contain a line ending.
         let mut start = Vec::new();
         input.by_ref().take(HEAD_BYTES).read_to_end(&mut start)?;
+        ensure!(
+            !start.contains(&0),
+            "it is UTF-32, or UTF-16 without a byte order mark: save it as UTF-8"
+        );
         start.extend_from_slice(input.fill_buf()?);
         let uses_cr = start.contains(&b'\r') && !start.contains(&b'\n');
         let end = if uses_cr { b'\r' } else { b'\n' };
@@ -92,52 +88,5 @@ impl<'a> Lines<'a> {
             line.push(b'\n');
         }
         Ok(true)
-    }
-}
-
-/// Converts UTF-16 to UTF-8, without the byte-order mark.
-fn utf16<'a>(
-    mut input: Box<dyn BufRead + 'a>,
-    unit: fn([u8; 2]) -> u16,
-) -> io::Result<Box<dyn BufRead + 'a>> {
-    input.read_exact(&mut [0; 2])?;
-    Ok(Box::new(Utf16 { input, unit, decoded: Cursor::default() }))
-}
-
-/// A streaming UTF-16 decoder.
-struct Utf16<'a> {
-    input: Box<dyn BufRead + 'a>,
-    unit: fn([u8; 2]) -> u16,
-    decoded: Cursor<String>,
-}
-
-impl BufRead for Utf16<'_> {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.decoded.fill_buf()?.is_empty() {
-            let mut bytes = Vec::new();
-            self.input.by_ref().take(UTF16_CHUNK_BYTES).read_to_end(&mut bytes)?;
-            // A surrogate pair stays together.
-            if bytes.last_chunk().is_some_and(|last| (0xd800..0xdc00).contains(&(self.unit)(*last)))
-            {
-                self.input.by_ref().take(2).read_to_end(&mut bytes)?;
-            }
-            let (units, rest) = bytes.as_chunks::<2>();
-            let units: Vec<u16> = units.iter().map(|bytes| (self.unit)(*bytes)).collect();
-            let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
-            let invalid = "it has a UTF-16 byte order mark, but is not valid UTF-16";
-            self.decoded = Cursor::new(text.ok_or_else(|| io::Error::other(invalid))?);
-        }
-        self.decoded.fill_buf()
-    }
-
-    fn consume(&mut self, bytes: usize) {
-        self.decoded.consume(bytes);
-    }
-}
-
-impl Read for Utf16<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.fill_buf()?;
-        self.decoded.read(buffer)
     }
 }

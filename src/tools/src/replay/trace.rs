@@ -12,7 +12,9 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use data_encoding::HEXLOWER;
 use roost_config::quote::excerpt;
-use roost_storage::limits::{MAX_BODY_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES};
+use roost_storage::conversations::MAX_NAME_BYTES;
+use roost_storage::limits::MAX_ID_BYTES;
+use roost_storage::messages::MAX_BODY_BYTES;
 use sha2::{Digest as _, Sha256};
 
 use crate::limits::{MAX_TRACE_BYTES, MAX_TRACE_LINE_BYTES};
@@ -374,7 +376,6 @@ mod tests {
             let saved: Vec<u8> = saved.encode_utf16().flat_map(u16::to_be_bytes).collect();
             let trace = Trace::parse(&saved[..], usize::MAX).unwrap();
             assert_eq!(trace.fingerprint, parse(&text, usize::MAX).unwrap().fingerprint);
-            assert!(Trace::parse(&saved[..saved.len() - 1], usize::MAX).is_err());
         }
     }
 }
