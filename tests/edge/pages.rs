@@ -33,7 +33,7 @@ pub(crate) async fn redeem_link(node: &TestNode, url: &str) -> (u16, Value) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pages_and_their_assets_are_in_the_binary() {
     let node = TestNode::start().await;
-    for path in ["/", "/console", "/api", "/web/chat/index.html", "/web/console/index%2Ehtml"] {
+    for path in ["/", "/console", "/api", "/web/demo/index.html", "/web/console/index%2Ehtml"] {
         let page = get(&node, path, &[]).await;
         assert_eq!(page.status(), 200, "{path}");
         let policy = header(page.headers(), CONTENT_SECURITY_POLICY.as_str()).to_owned();

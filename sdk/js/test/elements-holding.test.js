@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
-import { drawScenery } from '../../../web/chat/scenery.js'
+import { drawScenery } from '../../../web/demo/scenery.js'
 import { until } from './cluster.js'
 import { cluster, files, NODE, newTabs, ORIGIN, pageErrors } from './embedding.js'
 

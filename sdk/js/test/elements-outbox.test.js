@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { afterEach, test } from 'node:test'
-import { drawScenery } from '../../../web/chat/scenery.js'
+import { drawScenery } from '../../../web/demo/scenery.js'
 import { Backend } from '../src/backend.js'
 import { until } from './cluster.js'
 import { bob, cluster, ORIGIN } from './embedding.js'

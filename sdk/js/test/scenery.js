@@ -1,6 +1,6 @@
 // Drawn pictures for tests and screenshots.
 
-import { drawScenery } from '../../../web/chat/scenery.js'
+import { drawScenery } from '../../../web/demo/scenery.js'
 
 /**
  * Uploads a picture of mountains.

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { firefox } from 'playwright-bidi'
-import { drawScenery } from '../../../../web/chat/scenery.js'
+import { drawScenery } from '../../../../web/demo/scenery.js'
 import { until } from '../cluster.js'
 import { bob, watch } from '../embedding.js'
 import { Source } from '../source.js'

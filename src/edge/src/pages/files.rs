@@ -25,8 +25,8 @@ use crate::listeners::origin;
 struct Api;
 
 #[derive(Embed)]
-#[folder = "../../web/chat"]
-struct Chat;
+#[folder = "../../web/demo"]
+struct Demo;
 
 #[derive(Embed)]
 #[folder = "../../web/console"]
@@ -54,7 +54,7 @@ struct Bundle;
 fn web_asset(path: &str) -> Option<EmbeddedFile> {
     match path.split_once('/')? {
         ("api", file) => Api::get(file),
-        ("chat", file) => Chat::get(file),
+        ("demo", file) => Demo::get(file),
         ("console", file) => Console::get(file),
         ("team", file) => Team::get(file),
         ("shared", file) => Shared::get(file),
@@ -78,7 +78,7 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
         serve_file(&path, Bundle::get(&path).or_else(|| Sdk::get(&path)), &headers).await
     };
     Router::new()
-        .route("/", page("chat/index.html"))
+        .route("/", page("demo/index.html"))
         .route("/chat", page("team/index.html"))
         .route("/console", page("console/index.html"))
         .route("/api", page("api/index.html"))
