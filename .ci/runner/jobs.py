@@ -23,7 +23,19 @@ from runner.cache import KEPT_TOOLS, Cache, Result, prune
 from runner.table import SYSTEM, Row, Table
 
 #: The caller's variables with these prefixes can change a result, so they are part of every key.
-SETTINGS = ("ROOST_", "CARGO_", "RUST", "PROPTEST_", "PYTHON", "PYTEST_", "NODE_", "JAVA_", "LD_")
+SETTINGS = (
+    "ROOST_",
+    "CARGO_",
+    "RUST",
+    "PROPTEST_",
+    "PYTHON",
+    "PYTEST_",
+    "NODE_",
+    "JAVA_",
+    "LD_",
+    "PIP_",
+    "CHROMIUM",
+)
 #: How long a stopped command may clean up.
 CLEANUP_S = 30
 
