@@ -1,9 +1,0 @@
-export type Context = import('./context.js').Context;
-export type Target = import('../roost.js').Target;
-export declare const nameField: (value?: string) => HTMLInputElement;
-/** @param {Context} context @param {(target: Target) => void} onStarted */
-export declare function openNewChat(context: Context, onStarted: (target: Target) => void): void;
-/** @param {Context} context @param {string[]} people the users that the application suggests, which are preselected @param {(target: Target) => void} onStarted */
-export declare function openNewGroup(context: Context, people: string[], onStarted: (target: Target) => void): void;
-/** @param {Context} context @param {string} conversation @param {() => void} onAdded */
-export declare function openAddMembers(context: Context, conversation: string, onAdded: () => void): void;

@@ -1,2 +1,0 @@
-/** @type {typeof import('./words-en.js').en} */
-export declare const zh: typeof import('./words-en.js').en;
