@@ -2,7 +2,6 @@
 //! fan-out.
 
 use std::collections::BTreeSet;
-use std::sync::OnceLock;
 
 use roost_storage::command::Command;
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
@@ -125,17 +124,16 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
     });
     let submitted = commands.map(|it| node.node.cluster().submit(it, Instant::now() + DEADLINE));
     futures_util::future::try_join_all(submitted.collect::<Vec<_>>()).await.unwrap();
-    static ARE_SENT: OnceLock<()> = OnceLock::new();
-    let respond = |_: &[Value]| {
-        tokio::task::block_in_place(|| ARE_SENT.wait());
-        (200, String::new())
-    };
-    let hook = Hook::set(node, "push", json!({ "kinds": ["push"] }), respond).await;
+    let settings = json!({ "kinds": ["push"], "paused": true });
+    let hook = Hook::set(node, "push", settings, |_| (200, String::new())).await;
     for body in ["one", "two", "three"] {
         send_message(node, json!({ "conversation": group }), body).await;
     }
     send_message(node, json!({ "to": "bob" }), "direct").await;
-    ARE_SENT.set(()).unwrap();
+    // Within the grace period, a slow peer makes every member count as present, and held notifications keep their order.
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    let resumed = json!({ "url": hook.url, "kinds": ["push"], "paused": false });
+    node.admin_request("PUT", "/v1/webhooks/push", Some(resumed)).await;
 
     let bobs = || hook.events().iter().position(|event| event["user"] == "bob");
     eventually("Bob is notified", async || bobs().is_some()).await;
