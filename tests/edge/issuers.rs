@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use roost_storage::command::Command;
+use roost_storage::store::MetadataKey;
 use serde_json::json;
 use tokio::time::sleep;
 
 use crate::attachments::try_upload;
-use crate::bots::wait_for_newest_version;
+use crate::bots::{Hook, wait_for_newest_version};
 use crate::concurrent::connect;
 use crate::revocation::{console, is_signed_in};
-use crate::support::TestNode;
+use crate::support::{DEADLINE, TestNode, eventually};
 
 fn backend(node: &TestNode, name: &str) -> String {
     node.with_claims(&json!({ "sub": name, "backend": true }))
@@ -150,4 +152,30 @@ async fn a_node_that_cannot_read_its_store_shows_only_its_status() {
     assert_eq!(status(&node, "/v1/usage", &command_line).await, 200);
     let usage = reqwest::Client::new().get(format!("http://{}/v1/usage", node.address()));
     assert_eq!(usage.bearer_auth(admin).send().await.unwrap().status(), 500);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_push_registration_without_an_issuer_gets_no_content_after_any_revocation() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    drop(node.client("ann", "phone").await);
+    // As 0.1.5 registered it.
+    let about = MetadataKey::Device("ann".parse().unwrap(), "phone".parse().unwrap());
+    let value = Some(json!({ "token": "t" }).to_string().into());
+    let deadline = tokio::time::Instant::now() + DEADLINE;
+    node.node.cluster().submit(Command::Note { about, value }, deadline).await.unwrap();
+    let settings = json!({ "kinds": ["push", "preview"] });
+    let hook = Hook::set(&node, "push", settings, |_| (200, String::new())).await;
+    let notice = async |number: usize| {
+        let send = json!({ "to": "ann", "client_id": number.to_string(), "body": "secret" });
+        node.admin_request("POST", "/v1/users/bob/requests", Some(json!({ "send": send }))).await;
+        eventually("a notice", async || hook.events().len() > number).await;
+        hook.events().remove(number)
+    };
+    assert!(notice(0).await.to_string().contains("secret"));
+    node.admin_request("POST", "/v1/revocations/names/shop", None).await;
+    let bare = notice(1).await;
+    assert!(bare["sign_in_required"] == true && !bare.to_string().contains("secret"), "{bare}");
+    drop(node.client("ann", "phone").await);
+    assert!(notice(2).await.to_string().contains("secret"), "a valid token renews it");
 }

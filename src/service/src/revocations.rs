@@ -79,6 +79,11 @@ impl Revocations {
             .any(|it| is_untraceable || it.issued_at_ms < self.valid_from_ms(it))
     }
 
+    /// When a name was last revoked.
+    pub(crate) fn last_name_ms(&self) -> Option<u64> {
+        self.issuers.values().copied().max().max(self.forgotten_ms)
+    }
+
     /// Whether any name was ever revoked.
     pub(crate) fn has_names(&self) -> bool {
         !self.issuers.is_empty()

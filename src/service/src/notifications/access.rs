@@ -128,7 +128,7 @@ impl Judge {
     }
 
     /// For a registration from before version 22. The chat page repeats it at each connection, so a sign-in at the provider
-    /// has begun before it.
+    /// has begun before it. Its issuer is unknown, so any later revocation of a name counts as the end of its sign-in.
     fn assumed_access(
         &self,
         view: &View<'_>,
@@ -143,6 +143,8 @@ impl Judge {
         {
             ends_ms = Some(at_ms + provider.session_ms);
         }
+        let revoked_ms = self.settings.revocations.last_name_ms().filter(|ms| at_ms <= *ms);
+        let ends_ms = ends_ms.into_iter().chain(revoked_ms).min();
         let issued = Issued { by: Default::default(), at_ms };
         Ok(PushAccess { issued, is_user_token: true, is_providers: false, ends_ms })
     }
