@@ -49,6 +49,8 @@ struct Shared {
     table: Mutex<PendingRequests>,
     closed: watch::Sender<Option<CloseReason>>,
     close: Notify,
+    /// Signalled once the transport is closed.
+    transport_closed: Notify,
     traffic: Traffic,
 }
 
@@ -222,6 +224,12 @@ impl Connection {
     pub fn close(&self) {
         self.shared.close.notify_one();
     }
+
+    /// Closes the connection, and waits briefly until the node knows. Otherwise a process that exits would stay online.
+    pub(crate) async fn close_and_wait(&self) {
+        self.close();
+        self.shared.transport_closed.notified().await;
+    }
 }
 
 impl Requests for Connection {
@@ -259,6 +267,7 @@ impl Shared {
             table: Mutex::new(PendingRequests { waiting: HashMap::new(), closing: None }),
             closed: watch::Sender::new(None),
             close: Notify::new(),
+            transport_closed: Notify::new(),
             traffic,
         }
     }
@@ -398,6 +407,7 @@ impl Driver {
         drop(pushes);
         drop(queue);
         let _ = tokio::time::timeout(CLOSE_TIMEOUT, sink.close()).await;
+        self.shared.transport_closed.notify_one();
     }
 
     async fn read(&self, source: &mut Source, pushes: &mpsc::Sender<Push>) -> CloseReason {

@@ -265,7 +265,10 @@ impl Driver {
                 break end;
             }
         };
-        session.connection.close();
+        match end {
+            SessionEnd::Stop(_) => session.connection.close_and_wait().await,
+            SessionEnd::Reconnect(_) => session.connection.close(),
+        }
         end
     }
 

@@ -315,3 +315,18 @@ fn errors_are_reported_in_one_line() {
     fs::write(folder.path().join("roost.toml"), "lisen = '127.0.0.1:1'\n").unwrap();
     assert!(failure(&run(&["serve"])).contains("lisen"));
 }
+
+#[test]
+fn a_send_leaves_its_user_offline() {
+    let node = Node::start();
+    let backend = node.lines(&["token", "--backend"]).remove(0);
+    let users = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    for user in users {
+        node.lines(&["send", "--as", user, "--to", "zed", "hi"]);
+    }
+    let presence =
+        |user| crate::node::http(&node, &format!("GET /v1/users/{user}/presence"), &backend, "");
+    roost_launcher::within(std::time::Duration::from_secs(15), "all are offline", || {
+        users.map(presence).iter().all(|it| it.contains(" 200 ") && !it.contains("cli-send"))
+    });
+}

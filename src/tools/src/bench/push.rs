@@ -247,7 +247,7 @@ async fn receive(session: Session, mut pushes: Pushes, arrivals: mpsc::Sender<Ar
             let session = session.clone();
             // If this fails, a later acknowledgement covers it.
             tokio::spawn(async move {
-                drop(session.ask(&Request::Ack(build!(Ack { seq: newest }))).await)
+                drop(session.ask(&Request::Ack(build!(Ack { seq: newest }))).await);
             });
         }
     }
