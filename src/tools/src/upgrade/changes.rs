@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use crate::api::{Api, ApiError};
 use crate::folder::last_known_rules;
 use crate::output::say;
-use crate::survey::Answer;
+use crate::survey::{Answer, NodeStatus};
 use crate::target::{Folders, Target};
 
 /// The time for a node to show its settings.
@@ -35,6 +35,8 @@ struct Settings {
     /// Null if there is no filter.
     filter: Option<Value>,
     backups: Option<Value>,
+    /// The policies at an upgraded node, if there is one.
+    new_policies: Option<Value>,
     has_metrics_port: bool,
 }
 
@@ -48,11 +50,12 @@ impl Settings {
         };
         let (policies, filter, backups) =
             tokio::join!(read(POLICIES_PATH), read(FILTER_PATH), read(BACKUPS_PATH));
-        Self { policies, filter, backups, has_metrics_port: false }
+        Self { policies, filter, backups, ..Self::default() }
     }
 
     fn changes(&self) -> Vec<String> {
-        let mut lines = policy_changes(self.policies.as_ref().unwrap_or(&Value::Null));
+        let new = self.new_policies.clone().unwrap_or_else(|| json!(PolicySet::default()));
+        let mut lines = policy_changes(self.policies.as_ref().unwrap_or(&Value::Null), &new);
         let names_no_kinds = |filter: &Value| {
             !filter.is_null() && filter["kinds"].as_array().is_none_or(Vec::is_empty)
         };
@@ -94,8 +97,7 @@ impl Settings {
 }
 
 /// The policies that have an earlier default, with their new values.
-fn policy_changes(old: &Value) -> Vec<String> {
-    let defaults = json!(PolicySet::default());
+fn policy_changes(old: &Value, new: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     for (name, former, effect, can_stay) in [
         ("presence", "anyone", "strangers appear offline", true),
@@ -113,8 +115,8 @@ fn policy_changes(old: &Value) -> Vec<String> {
         ),
         ("edits", "senders", "only those who may send in a conversation edit there", false),
     ] {
-        if old[name].is_null() || old[name] == former {
-            let new = defaults[name].as_str().unwrap_or_default();
+        if (old[name].is_null() || old[name] == former) && new[name] != former {
+            let new = new[name].as_str().unwrap_or_default();
             let step = match can_stay {
                 true => {
                     format!("To keep it, run `roost policy {name}={former}` at an upgraded node.")
@@ -124,7 +126,7 @@ fn policy_changes(old: &Value) -> Vec<String> {
             lines.push(format!("{name}: {former} -> {new}: {effect}. {step}"));
         }
     }
-    let limits = defaults.as_object().into_iter().flatten();
+    let limits = new.as_object().into_iter().flatten();
     let new_limits =
         limits.filter(|(name, default)| default.is_number() && old[name.as_str()].is_null());
     let new_limits: Vec<String> =
@@ -141,14 +143,19 @@ fn policy_changes(old: &Value) -> Vec<String> {
 
 /// Prints the changes, if one of these nodes has yet to be upgraded.
 pub(super) async fn show_for_cluster(answers: &[Answer], target: &Target) {
-    let is_old = |answer: &&Answer| {
-        answer.status.as_ref().is_some_and(|it| it.knows_rules < Some(version::SAFE_DEFAULTS))
+    let addresses = |is_old: bool| -> Vec<String> {
+        let has_age =
+            |status: &NodeStatus| is_old == (status.knows_rules < Some(version::SAFE_DEFAULTS));
+        let nodes = answers.iter().filter(|it| it.status.as_ref().is_some_and(has_age));
+        nodes.map(|it| it.address.clone()).collect()
     };
-    let addresses: Vec<String> =
-        answers.iter().filter(is_old).map(|it| it.address.clone()).collect();
-    if !addresses.is_empty() {
-        let api = target.access().and_then(|access| Api::new(&addresses, &access));
-        Settings::read(api).await.show();
+    let read = |addresses: Vec<String>| {
+        Settings::read(target.access().and_then(|access| Api::new(&addresses, &access)))
+    };
+    let (old, upgraded) = (addresses(true), addresses(false));
+    if !old.is_empty() {
+        let new_policies = if upgraded.is_empty() { None } else { read(upgraded).await.policies };
+        Settings { new_policies, ..read(old).await }.show();
     }
 }
 
@@ -173,7 +180,13 @@ mod tests {
             "user_rate": 60, "connection_rate": null,
         });
         let (filter, backups) = (Some(Value::Null), Some(json!({ "to": null })));
-        let chosen = Settings { policies: Some(policies), filter, backups, has_metrics_port: true };
+        let chosen = Settings {
+            policies: Some(policies),
+            filter,
+            backups,
+            new_policies: None,
+            has_metrics_port: true,
+        };
         let (text, all) = (chosen.changes().join("\n"), Settings::default().changes().join("\n"));
         for named in
             ["push_tokens: shared -> exclusive", "edits: ", "connection_rate=600", "as read"]
@@ -183,5 +196,7 @@ mod tests {
         for unaffected in ["presence: ", "blocks: ", "user_rate=", "filter", "/metrics", "backup"] {
             assert!(!text.contains(unaffected) && all.contains(unaffected), "{unaffected}: {text}");
         }
+        let kept = Settings { new_policies: Some(json!({ "push_tokens": "shared" })), ..chosen };
+        assert!(!kept.changes().join("\n").contains("push_tokens"));
     }
 }
