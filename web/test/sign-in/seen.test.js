@@ -104,6 +104,33 @@ test('namesakes have their IDs in the list and the header, also if only one has 
   for (const user of ['impostor', 'third']) await page.getByRole('option', { name: `(${user})` }).waitFor()
 })
 
+test("a group's namesakes have their IDs, and a dialog keeps a message unread", async () => {
+  const page = await join('eli')
+  const conversation = await group('eli', 'Twins')
+  await cluster.act('boss', 'add_members', { conversation, members: ['ray', 'ray2'] })
+  for (const user of ['ray', 'ray2']) {
+    await cluster.act(user, 'set_profile', { name: 'Ben Ray' })
+    await cluster.act(user, 'send', { conversation, body: 'hello' })
+  }
+  await openChat(page, 'Twins')
+  await page.getByRole('article', { name: /ray2.*Ben Ray/ }).waitFor()
+  await until('all is read', async () => (await cluster.act('eli', 'unread', {})).unread === 0)
+  await page.locator('[part~=details]').click()
+  await page.locator('[part~=member]').getByText('ray2').waitFor()
+  await cluster.act('boss', 'send', { conversation, body: 'behind the dialog' })
+  assert.equal(await unreadAfterAWhile('eli'), 1)
+  await page.keyboard.press('Escape')
+  await until('it is read', async () => (await cluster.act('eli', 'unread', {})).unread === 0)
+})
+
+test('the composer says that new messages expire', async () => {
+  const page = await join('fay')
+  const { conversation } = await cluster.act('boss', 'send', { to: 'fay', body: 'off the record' })
+  await openChat(page, 'off the record')
+  await cluster.act('boss', 'set_retention', { conversation, retention: { ttl_ms: 2 * 86_400_000 } })
+  await page.locator('[part~=lifetime]').getByText('New messages disappear after 2 days').waitFor()
+})
+
 test('a sign-out from elsewhere deletes the history, also if the page is closed or the token has expired', async () => {
   for (const user of ['open', 'closed', 'expired']) {
     const page = await join(user)

@@ -80,8 +80,8 @@ export function actionsFor(context, pane, row) {
     [may.edit, 'edit', 'edit', 'edit', () => pane.edit(row.message)],
     [may.regenerate, 'regenerate', 'again', 'regenerate', () => pane.attempt(client.regenerate(row.message))],
     [
-      // A chat without a list stays in its conversation. The client of an older release cannot forward.
-      stored && !message.system && !message.streaming && context.host.partner && 'forward' in client,
+      // A chat without a list stays in its conversation.
+      stored && !message.system && !message.streaming && context.host.partner,
       'forward',
       'forward',
       'forward',

@@ -121,6 +121,7 @@ export class Composer {
     const send = say(edit ? 'save' : 'send')
     const row = this.#actions.row()
     const [takesFiles, slowMs] = [!edit && may(row, 'attach'), slowModeOf(row)]
+    const lifetimeMs = row?.new_ttl_ms ?? Object(row?.retention).ttl_ms
     const toolAttributes = (/** @type {string} */ part) => ({
       class: 'icon-button attach',
       part,
@@ -142,6 +143,12 @@ export class Composer {
         ),
       slowMs &&
         h('p', { class: 'slow', part: 'slow-mode' }, say('slowMode', { time: intervalOf(context, slowMs) })),
+      lifetimeMs &&
+        h(
+          'p',
+          { class: 'slow', part: 'lifetime' },
+          say('lifetime', { time: intervalOf(context, lifetimeMs) }),
+        ),
       this.#tray.draw(draft),
       h(
         'div',

@@ -142,6 +142,9 @@ export class Context {
     return this.#sharedNames.has(fold(name)) ? user : ''
   }
 
+  /** A user's name, after its ID if it has a namesake: a long name is cut off. @param {string} user */
+  distinctNameOf = (user) => (this.namesakeId(user) ? `(${isolate(user)}) ` : '') + this.nameOf(user)
+
   /** The URL of a user's picture; empty for none. @param {string} user */
   pictureOf(user) {
     return this.#avatars.url(pictureFile(this.#profile(user).picture, { profile: user }))
@@ -249,6 +252,7 @@ export class Context {
     if (!live && !this.isClosed) {
       live = this.client.profile(user)
       this.#profiles.set(user, live)
+      this.#sharedNames = undefined
       const first = live.value
       this.onClose(live.subscribe((profile) => profile === first || this.changed()))
     }

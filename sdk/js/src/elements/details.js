@@ -161,19 +161,20 @@ class Members {
   /** @param {Conversation} conversation @param {Attempt} attempt */
   draw(conversation, attempt) {
     const context = this.#context
-    const { client, say, nameOf } = context
+    const { client, say } = context
     const { banned, member_count: n = conversation.member_count ?? 1 } = this.#summary
     /** @type {Attempt} */
     const change = (action) => attempt(action.then(this.refresh))
     const drawMember = (/** @type {Member} */ member) => {
       const { user, role } = member
       const notes = [
+        context.namesakeId(user),
         user === client.user && say('you'),
         role !== 'member' && say(role),
         isMuted(member) && say('muted'),
       ]
       const [title, actions] = [
-        say('manage', { name: nameOf(user) }),
+        say('manage', { name: context.distinctNameOf(user) }),
         this.#actions(conversation, member, change),
       ]
       const manage = (/** @type {Event} */ event) =>
@@ -189,7 +190,7 @@ class Members {
       h(
         'li',
         { key: user },
-        ...drawPerson(context, 'banned', user),
+        ...drawPerson(context, 'banned', user, context.namesakeId(user)),
         button(say('unban'), () => change(client.ban(conversation.id, user, false)), {
           class: 'text-button',
         }),
@@ -226,7 +227,7 @@ class Members {
     /** @param {'remove' | 'ban'} key @param {() => Promise<void>} act @returns {Action} */
     const destructive = (key, act) => {
       const question = {
-        title: say(`${key}Title`, { name: context.nameOf(user) }),
+        title: say(`${key}Title`, { name: context.distinctNameOf(user) }),
         text: say(`${key}Text`),
         action: say(key),
       }

@@ -71,7 +71,7 @@ export class Draft {
     this.#lastStored = Promise.resolve(stored)
   }
 
-  // A page may give the elements a client of an older release.
+  // An observer has no drafts.
   #read = async () =>
     this.#client.draft?.(this.#key).then(
       (stored) => JSON.stringify(Object(stored)),

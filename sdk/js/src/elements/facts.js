@@ -99,7 +99,7 @@ export function rowModelOf(context, messages, index, view) {
   const [stored, write, isOwn] = [isStored(message), may(row, 'write'), mayChange(message, user)]
   const react = stored && may(row, 'react')
   return {
-    name: context.nameOf(message.sender),
+    name: context.distinctNameOf(message.sender),
     picture: showsSender && !mine ? context.pictureOf(message.sender) : '',
     mine,
     may: {

@@ -48,6 +48,7 @@ export class ReadTracker {
   #client
   #end
   #view
+  #frame
 
   /**
    * @param {import('./context.js').Context} context
@@ -58,6 +59,7 @@ export class ReadTracker {
     this.#client = context.client
     this.#end = end
     this.#view = view
+    this.#frame = context.host.frame
     const observer = new IntersectionObserver((entries) => {
       this.#isInView = entries[entries.length - 1].isIntersecting
       this.scheduleMarkRead()
@@ -107,8 +109,9 @@ export class ReadTracker {
     if (!next) return
     this.#timer = setTimeout(() => {
       this.#pendingSeq = undefined
-      // No event tells when a style stops hiding the element.
-      if (!isShown(this.#end.parentElement ?? this.#end) || !this.#nextReadPosition())
+      // No event tells when a style or a dialog stops hiding the element.
+      const isCovered = [this.#frame, document].some((root) => root.querySelector('[part=dialog]'))
+      if (isCovered || !isShown(this.#end.parentElement ?? this.#end) || !this.#nextReadPosition())
         return this.scheduleMarkRead()
       this.#wasMarkedUnread = false
       this.#client.read(next).catch(() => {})

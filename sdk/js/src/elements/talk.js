@@ -443,11 +443,9 @@ export class ChatPane {
     let onAccepted = () => {}
     const accepted = new Promise((resolve) => (onAccepted = () => resolve(undefined)))
     const sent = client.send(message, { onAccepted })
-    // A client of an older release never calls `onAccepted`.
-    if (!client.outbox) onAccepted()
     // The log shows a message that is only in memory too, and says what that means.
-    const known = new Set(client.outbox?.value.map(({ client_id }) => client_id))
-    const stop = client.outbox?.subscribe(
+    const known = new Set(client.outbox.value.map(({ client_id }) => client_id))
+    const stop = client.outbox.subscribe(
       (entries) =>
         entries.some(({ durable, client_id }) => durable === false && !known.has(client_id)) && onAccepted(),
     )

@@ -50,7 +50,7 @@ export function durationOf({ locale }, ms) {
 
 /** An interval in words, such as "30 seconds". @param {{ locale: string }} context @param {number} ms */
 export function intervalOf({ locale }, ms) {
-  const [unit, length] =
-    ms % 3_600_000 ? (ms % 60_000 ? ['second', 1_000] : ['minute', 60_000]) : ['hour', 3_600_000]
+  const units = { day: 86_400_000, hour: 3_600_000, minute: 60_000 }
+  const [unit, length] = Object.entries(units).find(([, length]) => ms % length === 0) ?? ['second', 1_000]
   return (ms / length).toLocaleString(locale, { style: 'unit', unit, unitDisplay: 'long' })
 }

@@ -111,7 +111,7 @@ export class Transcript {
     this.#quoteCache.clear()
     this.#localClientIds.clear()
     this.#setSource(target && this.#subscribe(target, { thread }))
-    // Free the previous conversation's older messages. The client of an older release has no `trim`.
+    // Free the previous conversation's older messages. An observer has no `trim`.
     if (!previous?.isObserved) previous?.trim?.(PAGE_SIZE)
   }
 

@@ -79,8 +79,6 @@ export class Tray {
   /** The draft's files in their order, as `send` takes them. @param {Draft} draft @returns {Promise<Attachment[]>} */
   async files(draft) {
     const { uploads } = this.#pendingOf(draft)
-    // A page may give the elements a client of an older release, whose outbox takes no files.
-    if (!this.#context.client.outbox) await Promise.all([...uploads].map(({ done }) => done))
     const all = [
       ...(draft.value.files ?? []).map((file) => ({ position: this.#positionOf(file), file })),
       ...(await Promise.all(

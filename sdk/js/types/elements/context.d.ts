@@ -40,6 +40,8 @@ export declare class Context {
     nameOf: (user: string) => string;
     /** A user's ID if another known user has a name that looks the same, and otherwise nothing. @param {string | undefined} user */
     namesakeId(user: string | undefined): string;
+    /** A user's name, after its ID if it has a namesake: a long name is cut off. @param {string} user */
+    distinctNameOf: (user: string) => string;
     /** The URL of a user's picture; empty for none. @param {string} user */
     pictureOf(user: string): string;
     /** @param {string} id @returns {import('./extensions.js').AvatarSubject} */

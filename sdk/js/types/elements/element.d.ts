@@ -98,7 +98,6 @@ export declare class RoostElement extends Base {
         uploadWaits: string;
         cancelUpload: string;
         removeFile: string;
-        stillUploading: string;
         tooMany: string;
         tooLarge: string;
         overQuota: string;
@@ -249,6 +248,7 @@ export declare class RoostElement extends Base {
         noFiles: string;
         noMessages: string;
         observing: string;
+        lifetime: string;
         slowMode: string;
         tooSoon: string;
         conflict: string;

@@ -82,7 +82,6 @@ export declare const en: {
     uploadWaits: string;
     cancelUpload: string;
     removeFile: string;
-    stillUploading: string;
     tooMany: string;
     tooLarge: string;
     overQuota: string;
@@ -233,6 +232,7 @@ export declare const en: {
     noFiles: string;
     noMessages: string;
     observing: string;
+    lifetime: string;
     slowMode: string;
     tooSoon: string;
     conflict: string;
