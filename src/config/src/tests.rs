@@ -20,7 +20,7 @@ fn file(text: &str) -> Result<Settings, String> {
 }
 
 /// Every setting: its name, a value as a flag and the same as TOML.
-const ALL: [(&str, &str, &str); 41] = [
+const ALL: [(&str, &str, &str); 43] = [
     ("data", "/d", "'/d'"),
     ("node_id", "2", "2"),
     ("listen", "0.0.0.0:1", "'0.0.0.0:1'"),
@@ -62,13 +62,17 @@ const ALL: [(&str, &str, &str); 41] = [
     ("log_format", "json", "'json'"),
     ("otlp_endpoint", "http://localhost:4318", "'http://localhost:4318'"),
     ("otlp_rate", "60", "60"),
+    ("metrics_listen", "0.0.0.0:3", "'0.0.0.0:3'"),
+    ("require_encryption", "true", "true"),
 ];
 
 #[test]
 fn flags_variables_and_file_set_the_same_things() {
     let command = Flags::command();
-    let arguments: Vec<_> =
-        command.get_arguments().filter(|argument| argument.get_id() != "help").collect();
+    let arguments: Vec<_> = command
+        .get_arguments()
+        .filter(|argument| argument.get_id() != "help" && !argument.is_hide_set())
+        .collect();
     assert_eq!(arguments.len(), ALL.len(), "a setting is missing from this test");
     let fields_of_config = format!("{:#?}", Settings::default().resolve().unwrap());
     for (name, flag_value, toml_value) in ALL {

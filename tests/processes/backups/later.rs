@@ -29,6 +29,9 @@ fn later_sign_outs_suspensions_removals_and_revocations_are_applied() {
     let shop = token(&node, &["shop", "--backend"]);
     let issued = call(&node, "POST /v1/tokens", &shop, &json!({ "user": "kept" }));
     tokens.push(("issued", issued["token"].as_str().unwrap().to_owned()));
+    crate::harness::eventually("both keys are published", || {
+        call(&node, "GET /v1/token-keys", &admin, &json!({}))["keys"].get(1).map(drop)
+    });
     node.lines(&["backup", folder]);
     let first = backups.path().join(&names(backups.path())[0]);
     let moment = timestamp_after(first.to_str().unwrap());

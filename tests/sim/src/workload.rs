@@ -124,7 +124,11 @@ impl World {
         }
         if let Some(leaving) = leaving {
             let may_evict = shortage.as_ref().is_some_and(Shortage::may_evict);
-            let has_jumps = self.plan.faults.iter().any(|it| matches!(it.kind, Kind::Jump { .. }));
+            let has_jumps = self
+                .plan
+                .faults
+                .iter()
+                .any(|it| matches!(it.kind, Kind::Jump { .. } | Kind::Day { .. }));
             self.start(DeletionScenario::new(guest, host, may_evict, has_jumps).run(
                 backend.clone(),
                 keys,

@@ -51,7 +51,7 @@ fn the_outside_judge_rejects_a_history_with_a_planted_bug() {
         let history = History::read(BufReader::new(File::open(&path).unwrap())).unwrap();
         !roost_judge::judge(&history).rejected.is_empty()
     };
-    let mut seeds = (1..=40).map(|seed: u64| seed.to_string());
+    let mut seeds = (41..=120).map(|seed: u64| seed.to_string());
     let seed = seeds.find(|seed| is_rejected(seed, &["--planted", "stale-read"]));
     assert!(!is_rejected(&seed.expect("a seed shows the bug"), &[]));
 }

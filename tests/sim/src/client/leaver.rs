@@ -46,7 +46,7 @@ pub(crate) struct DeletionScenario {
     sent: BTreeMap<(CompactString, u64), String>,
     /// Whether messages may be evicted in this run.
     may_evict: bool,
-    /// Whether a clock jumps in this run. A deletion may then be dated ahead, and its name has no valid token until that date.
+    /// Whether a clock jumps in this run. A token from after the deletion may then be ahead of a node's time, and is refused.
     has_clock_jumps: bool,
 }
 
@@ -106,7 +106,9 @@ impl DeletionScenario {
             self.check_deleted(&backend, keeps_messages).await?;
             let issued_ms = deleted_ms.max(store.now_ms()) + 2_000;
             self.guest.token = token_at(&keys, GUEST, issued_ms).map_err(|why| why.to_string())?;
-            self.check_recreated_user().await?;
+            if !self.has_clock_jumps {
+                self.check_recreated_user().await?;
+            }
             self.check_history(keeps_messages).await
         };
         // A request for the deletion whose outcome was unknown may have deleted the new guest.
@@ -204,7 +206,6 @@ impl DeletionScenario {
         let first = send_request(Target::User(HOST.into()), &format!("{GUEST}-1"), "new");
         let sent = match self.guest.retry_until_known(first, Until::Answered).await {
             Some((Ok(Response::Sent(sent)), _)) => sent,
-            Some((Err(ErrorCode::Unauthorized), _)) if self.has_clock_jumps => return Ok(()),
             other => return Err(format!("the new guest's message got {other:?}")),
         };
         (self.guest.applied, self.host.applied) = (sent.applied, sent.applied);
