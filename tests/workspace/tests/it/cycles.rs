@@ -116,6 +116,7 @@ impl Module {
                     }
                     after
                 }
+                ["'", "static", after @ ..] => after,
                 ["const" | "enum" | "fn" | "static" | "struct" | "trait" | "type", name, ..] => {
                     self.items.insert((*name).to_owned());
                     &rest[1..]
