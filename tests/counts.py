@@ -2,7 +2,8 @@
 
 Fails if allocations or system calls exceed their budget. The nodes are suspended while a round of
 requests is written, so batches have the same size on a fast machine and on a slow one. The
-cheapest round counts, since timers and checkpoints fall into some of them.
+cheapest round counts, since timers and checkpoints fall into most of them. They only add to a
+count, so further rounds are played while it is over its budget. No round hides a real increase.
 """
 
 from __future__ import annotations
@@ -27,6 +28,8 @@ from launcher import START_STOP_S, suspended
 USERS = 240
 GROUP_SENDERS = 4
 BODY_BYTES = 200
+#: On a slow machine, only one round in ten of a lone node is free of timers.
+MAX_ROUNDS = 64
 #: Allocations and system calls for each delivery. Raise one only for a reason worth that cost.
 #: They also fit a debug build on a busy machine, where more heartbeats fall into a round.
 BUDGETS = {
@@ -132,7 +135,9 @@ def measure(cluster: Cluster, rounds: int, keep: Path | None) -> bool:
     callgrind_command(nodes, "instrumentation", "on")
     for workload, conversation in (("direct", None), ("group", group)):
         samples: dict[str, list[Counts]] = {role: [] for role in roles}
-        for _ in range(rounds):
+        for played in range(max(rounds, MAX_ROUNDS)):
+            if played >= rounds and all(fits(workload, r, cheapest(samples[r])) for r in roles):
+                break
             callgrind_command(nodes, "zero")
             deliveries = deliver(cluster, devices, conversation)
             callgrind_command(nodes, "dump")
@@ -143,14 +148,25 @@ def measure(cluster: Cluster, rounds: int, keep: Path | None) -> bool:
                     shutil.copy(profile, keep / f"{workload}-{role.split()[0]}.callgrind")
                 profile.unlink()
         for role, counts in samples.items():
-            within_budget &= report(workload, role, Counts(*map(min, zip(*counts, strict=True))))
+            within_budget &= report(workload, role, cheapest(counts))
     return within_budget
+
+
+def cheapest(samples: list[Counts]) -> Counts:
+    """The minimum of each count."""
+    return Counts(*map(min, zip(*samples, strict=True)))
+
+
+def fits(workload: str, role: str, counts: Counts) -> bool:
+    """Whether the counts are within their budgets."""
+    allocations, system_calls = BUDGETS[workload, role]
+    return counts.allocations <= allocations and counts.system_calls <= system_calls
 
 
 def report(workload: str, role: str, counts: Counts) -> bool:
     """Prints a table row, and returns whether it is within its budget."""
     allocations, system_calls = BUDGETS[workload, role]
-    within_budget = counts.allocations <= allocations and counts.system_calls <= system_calls
+    within_budget = fits(workload, role, counts)
     table_row(
         workload,
         role,
