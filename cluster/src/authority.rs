@@ -44,7 +44,7 @@ pub(crate) async fn fetch_key(group: &Group, fingerprint: String) -> Option<Stri
     let members: Vec<_> = group.peers().collect();
     for (id, member) in members {
         let deadline = group.deadline(RESPONSE_TIMEOUT);
-        let answer = group.transport.call_if_supported(id, &member, &call, deadline).await;
+        let answer = group.transport.call(id, Some(&member), &call, deadline).await.ok();
         if let Some(Answer::AuthorityKey(Some(key))) = answer {
             return Some(key);
         }

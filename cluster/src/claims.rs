@@ -7,13 +7,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use parking_lot::Mutex;
 use roost_raft::{NodeId, host};
 
 use crate::group::Group;
-use crate::legacy;
-use crate::wire::{Call, Claim, peer_version};
+use crate::wire::{Call, Claim};
 
 /// How long a call may take.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
@@ -75,20 +73,9 @@ impl Claims {
         while let Some(claims) = self.queues.next(peer) {
             let Some(member) = self.group.replica.members().remove(&peer) else { continue };
             let deadline = self.group.deadline(CLAIM_TIMEOUT);
-            let calls = match self.group.transport.version(peer, &member, deadline).await {
-                // A peer that cannot be reached serves no device that anybody could use.
-                None => continue,
-                Some(version) if version >= peer_version::BATCHED_CLAIMS => {
-                    vec![Call::Claims(claims)]
-                }
-                Some(_) => legacy::claim_calls(claims),
-            };
-            join_all(
-                calls
-                    .iter()
-                    .map(|call| self.group.transport.call(peer, Some(&member), call, deadline)),
-            )
-            .await;
+            let call = Call::Claims(claims);
+            // A peer that cannot be reached serves no device that anybody could use.
+            drop(self.group.transport.call(peer, Some(&member), &call, deadline).await);
         }
     }
 }

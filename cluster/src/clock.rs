@@ -12,7 +12,6 @@ use parking_lot::{Mutex, RwLock};
 use roost_raft::jobs::{self};
 use roost_raft::{NodeId, host};
 use roost_storage::store::Store;
-use roost_storage::version;
 use tokio::time::Instant;
 
 use crate::group::Group;
@@ -93,7 +92,7 @@ impl ClusterClock {
         *self.reached.write() = (record, record.at_least_ms(times, self.unix_ms()));
     }
 
-    fn is_set(&self) -> bool {
+    pub(crate) fn is_set(&self) -> bool {
         self.is_set.load(Ordering::Acquire)
     }
 
@@ -119,15 +118,9 @@ impl ClusterClock {
         }
     }
 
-    /// Whether this node has the cluster's time. Under the initial version the leader may run a release that does not report it.
-    pub(crate) fn is_known(&self, store: &Store) -> bool {
-        self.is_set() || store.active_version() == version::INITIAL
-    }
-
-    /// Waits up to `timeout` for the cluster's time to be known.
-    pub(crate) async fn wait_until_known(&self, store: &Store, timeout: Duration) {
-        let deadline = Instant::now() + timeout;
-        while !self.is_known(store) && Instant::now() < deadline {
+    /// Waits until this node has the cluster's time.
+    pub(crate) async fn known(&self) {
+        while !self.is_set() {
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
@@ -147,7 +140,7 @@ pub(crate) async fn follow_leaders(group: &Group, clock: &ClusterClock) {
         }
         clock.follow(group.node_id, current_leader);
         let pause = if clock.is_set() { LEADER_POLL_INTERVAL } else { RETRY_PAUSE };
-        if let Some(leader) = current_leader.filter(|_| !clock.is_known(group.store())) {
+        if let Some(leader) = current_leader.filter(|_| !clock.is_set()) {
             read_leader(group, clock, leader).await;
         }
         let is_new = |leader| Some(leader) != current_leader;

@@ -206,10 +206,7 @@ impl PeerHandler for Dispatcher {
                 self.traces.on_peer_traces(&requests);
                 Answer::Ack
             }
-            Call::Claim { user, device, time } => {
-                self.observer.device_claimed(&user, &device, time);
-                Answer::Claimed
-            }
+            Call::Unused => Answer::Refused("an unknown call".to_owned()),
             Call::Claims(claims) => {
                 for claim in claims {
                     self.observer.device_claimed(&claim.user, &claim.device, claim.time);

@@ -17,7 +17,6 @@ use roost_raft::jobs::{self, Job};
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::reactions::UnusedReactionScan;
 use roost_storage::retention::erasure::{Obstacle, Setting, Stage};
-use roost_storage::version;
 use tokio::time::Instant;
 
 use crate::barrier::Barrier;
@@ -236,10 +235,7 @@ impl Eraser {
             store.view(|view| view.unused_reactions(&mut scan)).map(|found| (scan, found))
         };
         let (scan, commands) = host::background(step).await?;
-        let (has_found, deadline) = (!commands.is_empty(), || self.group.deadline(TIMEOUT));
-        if has_found && self.group.store().active_version() < version::REACTION_ERASURE {
-            return Ok(Some(Obstacle::Upgrade));
-        }
+        let deadline = || self.group.deadline(TIMEOUT);
         for command in commands {
             if self.submitter.submit(command, deadline()).await.is_err() {
                 return Ok(Some(Obstacle::Leader));

@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use roost_raft::host;
 use roost_raft::jobs::{self, Job};
+use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::files::{FILES_PER_STEP, FileCommand, FileId};
 use roost_storage::retention::{EvictStep, Eviction, EvictionPlan, EvictionSurvey};
-use roost_storage::{Fault, version};
 use tokio::time::Instant;
 
 use crate::disk::Disks;
@@ -129,11 +129,6 @@ impl PollState {
             let blocked = match need {
                 DiskAction::Nothing => Some(None),
                 DiskAction::OtherFiles => Some(Some(EvictionBlocked::OtherFiles)),
-                DiskAction::Evict { .. }
-                    if evictor.group.store().active_version() < version::EVICTION =>
-                {
-                    Some(Some(EvictionBlocked::Upgrading))
-                }
                 DiskAction::Evict { .. } => None,
             };
             if let Some(blocked) = blocked {

@@ -8,8 +8,7 @@
 //! A batch with an unknown outcome is resent under the same number until its commands' deadlines. The log
 //! [identifies](roost_storage::command::Forwarded) each batch, so the store applies it once and returns the original
 //! replies for a duplicate. It does not keep rejection reasons, so a rejection after an unknown attempt is reported as
-//! unknown. Before state machine version 12 only [idempotent](Command::is_idempotent) commands are resent, and before
-//! version 17 the window is one batch.
+//! unknown.
 
 use std::collections::VecDeque;
 use std::mem::take;
@@ -24,7 +23,6 @@ use roost_raft::jobs::{self, Job};
 use roost_raft::{NodeId, ProposeError, Timing};
 use roost_storage::command::{Command, Outcome};
 use roost_storage::planted::{self, Bug};
-use roost_storage::version;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -154,8 +152,6 @@ struct Batch {
     deadline: Instant,
     /// Whether an attempt may have taken effect.
     is_unknown: bool,
-    /// Whether the store recognizes a repetition of its first attempt.
-    is_deduplicated: bool,
     state: State,
 }
 
@@ -202,12 +198,7 @@ impl<'a> Window<'a> {
     }
 
     fn is_open(&self) -> bool {
-        self.batches.is_empty()
-            || (self.route.group.store().active_version() >= version::PIPELINING
-                && self
-                    .batches
-                    .iter()
-                    .all(|batch| batch.is_deduplicated && !matches!(batch.state, State::Unsent)))
+        self.batches.iter().all(|batch| !matches!(batch.state, State::Unsent))
     }
 
     /// Numbers a batch, and sends it behind those in flight if their leader still leads.
@@ -218,15 +209,12 @@ impl<'a> Window<'a> {
             Origin { incarnation: self.route.incarnation, batch: self.last_number, attempt: 0 };
         let deadline = commands.iter().map(|it| it.due.deadline).max().unwrap_or_else(Instant::now);
         let index = self.batches.len();
-        let is_deduplicated =
-            self.route.group.store().active_version() >= version::FORWARDED_BATCHES;
         self.batches.push_back(Batch {
             origin,
             commands,
             bytes,
             deadline,
             is_unknown: false,
-            is_deduplicated,
             state: State::Unsent,
         });
         if index > 0
@@ -298,10 +286,6 @@ impl<'a> Window<'a> {
             State::Unsent if !is_alone && batch.deadline > Instant::now() => return false,
             State::Unsent => {
                 let len = commands.len();
-                if unknown && !batch.is_deduplicated {
-                    let non_idempotent = commands.extract_if(.., |it| !it.command.is_idempotent());
-                    fail_all(non_idempotent.collect(), &SubmitError::DeadlineExceeded);
-                }
                 expire(commands, unknown);
                 if !commands.is_empty() {
                     if commands.len() < len {

@@ -84,7 +84,7 @@ pub fn samples() -> Vec<Vec<u8>> {
         let origin = Origin { incarnation: 3, batch: 300, attempt: 1 };
         let commands = vec![command; 3];
         calls.push(Call::Forward { shard, origin, ttl_ms: 3_000, commands });
-        calls.push(Call::Claim { user, device, time });
+        calls.push(Call::Claims(vec![crate::wire::Claim { user, device, time }]));
     }
     let outcomes = vec![Ok(Reply::Cursor { cursor: 7 }), Err(Rejection::NotAMember)];
     let answers = [

@@ -9,18 +9,17 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use roost_raft::host;
 use roost_raft::jobs::{self, Job};
+use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::files::FileSearch;
 use roost_storage::legacy::TraceSearch;
 use roost_storage::retention::{EvictStep, ExpirySearch, ReleaseSearch, TrimSearch};
 use roost_storage::store::View;
 use roost_storage::streams::StreamSearch;
-use roost_storage::{Fault, version};
 use tokio::time::Instant;
 
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
-use crate::legacy;
 use crate::outcome::SubmitError;
 use crate::progress::{Positions, Progress};
 use crate::submit::Submitter;
@@ -377,15 +376,11 @@ async fn step<S: Send + 'static>(
         Err(why) => return jobs::report(Err(why)),
     };
     let count = found.iter().map(Vec::len).sum();
-    if count > 0
-        && collector.group.store().active_version() >= version::SETTLED_TIME
-        && !collector.clock_check.propose(&collector.group).await
-    {
+    if count > 0 && !collector.clock_check.propose(&collector.group).await {
         return None;
     }
-    for mut entry in found {
+    for entry in found {
         let started = Instant::now();
-        legacy::recheck_deletion(&collector.group, &mut entry, now_ms).await?;
         let deadline = started + collector.group.timing().scale(TIMEOUT);
         let submitted: Vec<_> = entry
             .into_iter()

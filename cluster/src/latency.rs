@@ -155,7 +155,7 @@ async fn probe_once(
         return;
     };
     latencies.figures.lock().peers.entry(peer).or_default().record(round_trip, report);
-    replica.note_avoiding(peer, report.is_some_and(|report| report.avoids_leading));
+    replica.note_avoiding(peer, report.avoids_leading);
     let carries_log = replica.leader().is_some_and(|id| id == peer || id == replica.node_id());
     let is_distant =
         round_trip >= LONG_ROUND_TRIP || replica.timing().latency() > Timing::DEFAULT_LATENCY;
@@ -169,7 +169,7 @@ async fn probe_once(
 /// Asks a member for its report now.
 pub(crate) async fn ask(group: &Group, peer: NodeId, deadline: Instant) -> Option<Report> {
     let member = group.replica.members().remove(&peer)?;
-    match group.transport.call_if_supported(peer, &member, &Call::Latency, deadline).await? {
+    match group.transport.call(peer, Some(&member), &Call::Latency, deadline).await.ok()? {
         Answer::Latency(report) => Some(report),
         _ => None,
     }

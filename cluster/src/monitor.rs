@@ -9,26 +9,24 @@
 //!   a node still leads.
 //! - The loss of a peer or of the quorum is [logged](crate::health::reachability).
 //! - While a disk is full, commands that grow the store are rejected ([`disk`](crate::disk)).
-//! - The leader activates a newer version once all members except replicas support it. It also proposes its clock
-//!   status, which permanent deletions wait for.
+//! - The leader [activates](crate::activation) a newer version. It also proposes its clock status, which permanent
+//!   deletions wait for.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `most` is a disk's
-//! usage limit.
+//! Terminology: `most` is a disk's usage limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use roost_raft::jobs::{self, Job};
 use roost_raft::{NodeId, ReplicaStatus, TransportError, host};
-use roost_storage::command::Command;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::store::Times;
 use roost_storage::{Gather as _, version};
 use tokio::time::{Instant, timeout};
 
+use crate::activation;
 use crate::clock::{ClusterClock, Reading};
 use crate::disk::Disks;
 use crate::disk::policy::Consumer;
@@ -38,10 +36,9 @@ use crate::health::agreement::{self, ClockComparison, ClockTrust};
 use crate::health::clock_check::ClockCheck;
 use crate::health::digests::Digests;
 use crate::health::reachability::Reachability;
-use crate::legacy;
+use crate::membership::address;
 use crate::membership::change::Membership;
 use crate::membership::handover::Handover;
-use crate::membership::{address, roles};
 use crate::wire::{Answer, Call, Health, millis};
 
 /// Health poll interval.
@@ -51,9 +48,6 @@ const FAST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval and number of the first polls after startup, while a newer version awaits activation.
 const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const STARTUP_POLLS: usize = 20;
-/// How long a new cluster with a leader waits for the newest version before it is ready without it: a member is down,
-/// or runs an older version.
-const FORMATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// Peer response timeout.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -69,8 +63,6 @@ pub(crate) struct Monitor {
     pub(crate) membership: Arc<Membership>,
     /// The epoch ID that this process logs when it leads.
     pub(crate) epoch: u64,
-    /// Whether the cluster counts as formed even while the initial version is active.
-    pub(crate) formed: AtomicBool,
 }
 
 pub(crate) fn job() -> Job {
@@ -79,11 +71,6 @@ pub(crate) fn job() -> Job {
 
 pub(crate) async fn run(monitor: &Monitor) {
     let (mut pause, mut startup_polls) = (STARTUP_POLL_INTERVAL, STARTUP_POLLS);
-    // A store that has had commands is in the middle of an upgrade, if its version is old.
-    if monitor.group.store().now_ms() > 0 {
-        monitor.formed.store(true, Ordering::Relaxed);
-    }
-    let mut led_since = None;
     let mut log_bytes = monitor.log_bytes();
     while jobs::tick_after(pause.min(FAST_POLL_INTERVAL)).await {
         let reason_to_poll = async {
@@ -97,29 +84,18 @@ pub(crate) async fn run(monitor: &Monitor) {
         let _ = jobs::idle(timeout(pause.saturating_sub(FAST_POLL_INTERVAL), reason_to_poll)).await;
         log_bytes = monitor.log_bytes();
         pause = monitor.poll().await;
-        // Until then, a new cluster refuses what older versions do not know.
         if startup_polls > 0 && monitor.group.store().active_version() < version::NEWEST {
             (pause, startup_polls) = (STARTUP_POLL_INTERVAL, startup_polls - 1);
         }
-        if monitor.is_forming() {
-            pause = pause.min(FAST_POLL_INTERVAL);
-            if monitor.group.replica.leader().is_some() {
-                pause = STARTUP_POLL_INTERVAL;
-                let timed_out = led_since.get_or_insert_with(Instant::now).elapsed()
-                    >= monitor.group.timing().scale(FORMATION_TIMEOUT);
-                monitor.formed.fetch_or(timed_out, Ordering::Relaxed);
-            }
+        // No client is served until the leader has polled.
+        if monitor.group.store().is_below_floor() {
+            let has_leader = monitor.group.replica.leader().is_some();
+            pause = pause.min(if has_leader { STARTUP_POLL_INTERVAL } else { FAST_POLL_INTERVAL });
         }
     }
 }
 
 impl Monitor {
-    /// Whether this is a new cluster, whose newest version is about to be activated.
-    pub(crate) fn is_forming(&self) -> bool {
-        !self.formed.load(Ordering::Relaxed)
-            && self.group.store().active_version() == version::INITIAL
-    }
-
     fn log_bytes(&self) -> u64 {
         self.group.replica.log().stats().written_bytes
     }
@@ -138,9 +114,7 @@ impl Monitor {
         self.group.transport.record_members(&status.members);
         // Before the first answer: the clock may jump while a later one is waited for.
         let began = (Instant::now(), host::unix_ms());
-        let (greeted, (answers, ahead_ms, readings)) =
-            join(legacy::handshake_peers(&self.group, RESPONSE_TIMEOUT), fetch_health(&self.group))
-                .await;
+        let (answers, ahead_ms, readings) = fetch_health(&self.group).await;
         let clocks = agreement::clocks(self.group.node_id, &voters, &ahead_ms);
         self.clock.compared(clocks.clone(), readings);
         self.clock.follow(self.group.node_id, self.group.replica.leader());
@@ -148,14 +122,12 @@ impl Monitor {
         if self.group.transport.removal().stops() {
             return POLL_INTERVAL;
         }
-        let received = answers.iter().map(|(id, answer)| match answer {
-            Err(why) if !greeted.contains(id) => (*id, Err(why.clone())),
-            _ => (*id, Ok(())),
-        });
+        let received = answers
+            .iter()
+            .map(|(id, answer)| (*id, answer.as_ref().map(drop).map_err(String::clone)));
         let in_doubt = self.reachability.update(&self.group, &voters, &received.gather(), ahead_ms);
         let reports: BTreeMap<NodeId, Health> =
             answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).gather();
-        // The first release sends no health report, and does not support address changes.
         address::announce(&self.membership, &reports.keys().copied().gather()).await;
         let scarce = self.check_disks(&reports).await;
         if in_doubt || scarce {
@@ -220,15 +192,7 @@ impl Monitor {
         }
         self.clock_check.record_leading();
         if self.group.store().active_version() < version::NEWEST {
-            let members = self.group.peers().map(|(id, _)| (id, self.group.replica.is_replica(id)));
-            let all_support =
-                roles::all_support(members, |id| Some(reports.get(&id)?.version), version::NEWEST);
-            // Log the epoch in the same entry, so that even the first positions issued to clients belong to a known epoch.
-            let activation =
-                vec![Command::Rules { version: version::NEWEST }, Command::Life { id: self.epoch }];
-            if all_support && self.group.propose_as_leader(activation).await {
-                tracing::info!(version = version::NEWEST, "raised the state machine version");
-            }
+            activation::advance(&self.group, reports, self.epoch).await;
             return FAST_POLL_INTERVAL;
         }
         let Times { now_ms, settled_ms } = self.group.store().times();

@@ -98,7 +98,7 @@ impl Relay {
         self.call_peer(peer, &call, self.group.deadline(NOTIFY_TIMEOUT)).await.map(drop)
     }
 
-    /// Tells a peer of events. Only from [`THREADS`](roost_storage::version::THREADS) on: older nodes do not know the call.
+    /// Tells a peer of events.
     pub(crate) async fn tell_live(
         &self,
         peer: NodeId,

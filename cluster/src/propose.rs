@@ -19,7 +19,6 @@ use roost_raft::{NodeId, ProposeError, Proposed, Replica, host, prefetch};
 use roost_storage::command::{Command, Forwarded, Outcome, Pipelined};
 use roost_storage::limits::MAX_BATCHES_IN_FLIGHT;
 use roost_storage::store::Store;
-use roost_storage::version;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -44,12 +43,6 @@ pub(crate) struct BatchId {
 impl BatchId {
     pub(crate) fn of(from: NodeId, origin: Origin, after: Option<Predecessor>) -> Self {
         Self { process: process_id(from, origin.incarnation), number: origin.batch, after }
-    }
-
-    /// Returns the ID if all nodes support batch IDs.
-    fn if_supported(self, replica: &Replica) -> Option<Self> {
-        (self.after.is_some() || replica.store().active_version() >= version::FORWARDED_BATCHES)
-            .then_some(self)
     }
 
     /// The header command for this range of the batch.
@@ -197,7 +190,8 @@ fn without_header(
 }
 
 /// Logs this process's epoch before its first write as leader. A restore always starts a new process, so this
-/// distinguishes what clients saw after the backup from what is written now.
+/// distinguishes what clients saw after the backup from what is written now. Below the
+/// [floor](roost_storage::version::FLOOR), the senders must wait.
 async fn begin_epoch(
     replica: &Replica,
     id: u64,
@@ -207,10 +201,10 @@ async fn begin_epoch(
     let Some(deadline) = batches.iter().map(|batch| batch.due.deadline).max() else {
         return Ok(());
     };
-    if store.active_version() < version::EPOCHS
-        || store.knows_life(id)
-        || replica.leader() != Some(replica.node_id())
-    {
+    if store.is_below_floor() {
+        return Err(RESEND);
+    }
+    if store.knows_life(id) || replica.leader() != Some(replica.node_id()) {
         return Ok(());
     }
     let result = replica.propose(vec![Command::Life { id }], deadline).await;
@@ -234,8 +228,7 @@ async fn propose_merged(replica: &Replica, mut batches: Vec<QueuedBatch>) {
         Vec::with_capacity(batches.iter().map(|batch| 1 + batch.commands.len()).sum());
     let mut counts = Vec::with_capacity(batches.len());
     for batch in &mut batches {
-        let id = batch.id.and_then(|id| id.if_supported(replica));
-        let header = id.map(|id| id.header(0..batch.commands.len()));
+        let header = batch.id.map(|id| id.header(0..batch.commands.len()));
         counts.push((usize::from(header.is_some()), batch.commands.len()));
         commands.extend(header);
         commands.append(&mut batch.commands);
@@ -261,8 +254,6 @@ async fn propose_split(
     QueuedBatch { id, mut commands, due, reply }: QueuedBatch,
 ) {
     let mut done = Proposed { index: 0, outcomes: Vec::with_capacity(commands.len()) };
-    // Decided once: the version may rise meanwhile, and the store rejects the rest of a batch whose start had no header.
-    let id = id.and_then(|id| id.if_supported(replica));
     while !commands.is_empty() && !reply.is_closed() {
         let (first, count) = (done.outcomes.len(), fitting(replica, &commands));
         let header = id.map(|id| id.header(first..first + count));

@@ -69,7 +69,7 @@ async fn announce(group: Group, runs: Arc<Runs>) {
     let (transport, call) = (&group.transport, &call);
     // An unreachable peer gets it in the next handshake.
     let calls = group.peers().map(|(id, member)| async move {
-        transport.call_if_supported(id, &member, call, deadline).await
+        transport.call(id, Some(&member), call, deadline).await.ok()
     });
     join_all(calls).await;
 }

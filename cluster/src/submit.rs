@@ -41,17 +41,15 @@ impl Submitter {
         self.submit_when(command, Due::now(deadline))
     }
 
-    /// Submits a command that may [wait for the next entry](crate::deferral), once all nodes support that.
+    /// Submits a command that may [wait for the next entry](crate::deferral).
     pub(crate) fn defer(&self, command: Command, wait: Duration, deadline: Instant) -> Pending {
-        let is_supported = self.group.store().active_version() >= version::DEFERRAL;
-        let deferred_until =
-            (is_supported && !wait.is_zero()).then(|| Instant::now() + wait.min(MAX_DEFERRAL));
+        let deferred_until = (!wait.is_zero()).then(|| Instant::now() + wait.min(MAX_DEFERRAL));
         self.submit_when(command, Due { deadline, deferred_until })
     }
 
     fn submit_when(&self, command: Command, due: Due) -> Pending {
         let needed = command.required_version();
-        if needed > version::INITIAL && self.group.store().active_version() < needed {
+        if needed > version::FLOOR && self.group.store().active_version() < needed {
             return Box::pin(std::future::ready(Err(Rejection::NotYet(needed).into())));
         }
         if let Some(node) = self.disks.full().filter(|_| command.adds()) {

@@ -155,6 +155,10 @@ pub mod version {
     /// Nothing leaks or is lost under the default settings.
     pub const SAFE_DEFAULTS: u32 = 22;
 
+    /// The previous release's version. Below it, a node replays, votes and replicates, but serves no client, and the leader
+    /// proposes only an activation. So only `apply` needs to know older versions.
+    pub const FLOOR: u32 = ADMIN_ACCESS;
+
     /// The newest version that this build supports.
     pub const NEWEST: u32 = SAFE_DEFAULTS;
 }

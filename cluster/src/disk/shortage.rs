@@ -23,8 +23,6 @@ pub enum EvictionBlocked {
     TooFewMessages,
     /// The space freed by the last round has not been reclaimed yet.
     SpaceNotBack,
-    /// Not all nodes run this version yet.
-    Upgrading,
 }
 
 impl fmt::Display for EvictionBlocked {
@@ -37,7 +35,6 @@ impl fmt::Display for EvictionBlocked {
                 "the messages that are old enough take too little space; add disk space or lower the minimum age"
             }
             Self::SpaceNotBack => "the disk space of the last eviction has not been reclaimed yet",
-            Self::Upgrading => "eviction pauses until all nodes are upgraded",
         })
     }
 }

@@ -67,16 +67,8 @@ impl Cluster {
     /// Checks, by what this node knows, that one more node may join.
     ///
     /// # Errors
-    /// [`NodeChangeError::Refused`] if the cluster is too large, and [`NodeChangeError::Upgrading`] if it has nodes that are
-    /// too old for a replica.
-    pub fn check_join(
-        &self,
-        replica: bool,
-        replaces: Option<NodeId>,
-    ) -> Result<(), NodeChangeError> {
-        if replica {
-            roles::check_version(&self.inner.group)?;
-        }
+    /// [`NodeChangeError::Refused`] if the cluster is too large.
+    pub fn check_join(&self, replaces: Option<NodeId>) -> Result<(), NodeChangeError> {
         roles::check_size(&self.inner.group.replica.members(), replaces)
     }
 

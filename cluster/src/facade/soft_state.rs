@@ -34,8 +34,7 @@ impl Cluster {
     }
 
     /// A peer's [`Observer::in_foreground`](crate::Observer::in_foreground), for at most
-    /// [`MAX_USERS_PER_CALL`](crate::MAX_USERS_PER_CALL) users. A peer that is known to be unreachable has none. Only from
-    /// [`FOREGROUND`](roost_storage::version::FOREGROUND) on.
+    /// [`MAX_USERS_PER_CALL`](crate::MAX_USERS_PER_CALL) users. A peer that is known to be unreachable has none.
     ///
     /// # Errors
     /// [`Silent`] if no answer comes by the deadline.
@@ -69,8 +68,7 @@ impl Cluster {
         self.inner.relay.tell_typing(peer, conversation, user).await
     }
 
-    /// Sends live events to a peer. Requires [`THREADS`](roost_storage::version::THREADS), since older nodes do not know
-    /// the call.
+    /// Sends live events to a peer.
     ///
     /// # Errors
     /// [`Silent`] if the peer does not acknowledge.
@@ -82,7 +80,7 @@ impl Cluster {
         self.inner.relay.tell_live(peer, events).await
     }
 
-    /// Asks the leader about a streaming message's text. Only from [`STOPS`](roost_storage::version::STOPS) on.
+    /// Asks the leader about a streaming message's text.
     ///
     /// # Errors
     /// [`Silent`] if no other node answers as the leader.
@@ -94,7 +92,7 @@ impl Cluster {
         self.inner.relay.ask_text(message, request).await
     }
 
-    /// Asks a peer what it has shown of a streaming message. Only from [`STOPS`](roost_storage::version::STOPS) on.
+    /// Asks a peer what it has shown of a streaming message.
     ///
     /// # Errors
     /// [`Silent`] if it does not answer within a second.
@@ -106,7 +104,7 @@ impl Cluster {
         self.inner.relay.ask_shown(peer, message).await
     }
 
-    /// A peer's [`Observer::usage`](crate::Observer::usage). Only from [`USER_LIMITS`](roost_storage::version::USER_LIMITS) on.
+    /// A peer's [`Observer::usage`](crate::Observer::usage).
     ///
     /// # Errors
     /// [`Silent`] if it does not answer within a second.

@@ -320,7 +320,6 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             handover: handover.clone(),
             membership: membership.clone(),
             epoch: epoch(options),
-            formed: AtomicBool::new(false),
         },
         fitness: Fitness {
             group: group.clone(),

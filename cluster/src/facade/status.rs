@@ -87,26 +87,35 @@ impl Cluster {
         self.inner.fault.get().map(String::as_str)
     }
 
-    /// Whether this node can serve: it is not stopped, knows a leader, takes in no snapshot, and, in a new
-    /// cluster, has activated the newest version. It must also be [fit](Self::unfit).
+    /// Whether this node can serve: it is not stopped, [has started](Self::has_started), knows a leader, takes in no
+    /// snapshot, and is [fit](Self::unfit).
     pub fn is_ready(&self) -> bool {
         let replica = &self.inner.group.replica;
         self.fault().is_none()
             && self.unfit().is_none()
             && replica.leader().is_some()
-            && self.knows_time()
+            && self.has_started()
             && !replica.store().is_being_replaced()
-            && !self.inner.monitor.is_forming()
     }
 
-    /// Whether [`Self::unix_ms`] is the cluster's time. From a start until a leader is found, it is only this machine's.
-    pub fn knows_time(&self) -> bool {
-        self.inner.clock.is_known(self.inner.group.store())
+    /// Whether this node has reached a leader and the [floor](roost_storage::version::FLOOR) since its process began. Until
+    /// then, [`Self::unix_ms`] may be only this machine's time.
+    pub fn has_started(&self) -> bool {
+        self.inner.clock.is_set() && !self.store().is_below_floor()
     }
 
-    /// Waits up to `timeout` for the cluster's time to be known.
-    pub async fn wait_for_time(&self, timeout: Duration) {
-        self.inner.clock.wait_until_known(self.inner.group.store(), timeout).await;
+    /// Whether this node has a leader, and has applied all that is committed, but is still below the floor. If that lasts, a voter
+    /// runs a build that does not support the floor.
+    pub fn awaits_upgrade(&self) -> bool {
+        let (status, store) = (self.inner.group.replica.status(), self.store());
+        let has_caught_up = status.leader.is_some() && status.applied >= status.last_log;
+        has_caught_up && store.is_below_floor() && store.now_ms() > 0
+    }
+
+    /// Waits until this node [has started](Self::has_started).
+    pub async fn started(&self) {
+        self.inner.clock.known().await;
+        self.inner.group.replica.reach_floor().await;
     }
 
     /// This node's timers.

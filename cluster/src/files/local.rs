@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use quick_cache::sync::Cache;
 use roost_raft::NodeId;
 use roost_storage::files::FileId;
 use roost_storage::parts::Parts;
@@ -20,6 +21,9 @@ use crate::disk::{Disks, MeasureDisk};
 use crate::group::Group;
 use crate::outcome::SubmitError;
 
+/// Maximum uploads whose attempt a node remembers between two requests.
+const MAX_IDLE_ATTEMPTS: usize = 4_096;
+
 /// This node's file parts and their replication state.
 pub(crate) struct Files {
     pub(crate) parts: Parts,
@@ -32,7 +36,7 @@ pub(crate) struct Files {
     pub(super) lanes: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
     attempts: AtomicU64,
     /// Attempts whose request has committed all that it wrote. The upload's next request here need not be admitted again.
-    pub(super) idle_attempts: Mutex<BTreeMap<FileId, u64>>,
+    pub(super) idle_attempts: Cache<FileId, u64>,
     pub(crate) pace: Throttle,
     /// The value of [`Parts::bytes`] at the last disk measurement.
     measured_bytes: AtomicU64,
@@ -43,15 +47,14 @@ impl Files {
     pub(crate) fn new(parts: Parts, first_attempt: u64) -> Self {
         // Neighbouring numbers must not lead to overlapping ranges.
         let first_attempt = first_attempt.wrapping_mul(0xd6e8_feb8_6659_fd93);
-        let (ledger, bucket, voters, lanes, idle_attempts, pace, measured_bytes) =
-            Default::default();
+        let (ledger, bucket, voters, lanes, pace, measured_bytes) = Default::default();
         Self {
             parts,
             ledger,
             bucket,
             voters,
             lanes,
-            idle_attempts,
+            idle_attempts: Cache::new(MAX_IDLE_ATTEMPTS),
             pace,
             attempts: first_attempt.into(),
             measured_bytes,

@@ -9,7 +9,6 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use roost_raft::NodeId;
 use roost_raft::replica::MembershipError;
-use roost_storage::version;
 use tokio::time::{Instant, timeout_at};
 
 use super::local::Files;
@@ -42,9 +41,6 @@ async fn are_replicated(
     are_enough: impl Fn(usize) -> bool,
     deadline: Instant,
 ) -> Result<bool, NodeChangeError> {
-    if group.store().active_version() < version::FILES {
-        return Ok(true);
-    }
     let index = group.replica.read_index(deadline).await.map_err(MembershipError::from)?.index;
     group
         .replica

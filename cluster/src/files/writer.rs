@@ -13,7 +13,6 @@ use roost_storage::files::{
     FileCommand, FileId, FileRecord, MAX_PARTS_PER_COMMAND, Part, UPLOAD_LEASE_MS,
 };
 use roost_storage::parts::PartName;
-use roost_storage::version;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -32,8 +31,6 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often an attempt renews its lease.
 const RENEW_INTERVAL: Duration = Duration::from_millis(UPLOAD_LEASE_MS / 5);
-/// Maximum uploads whose attempt a node remembers between two requests.
-const MAX_IDLE_ATTEMPTS: usize = 4_096;
 
 /// A part that these nodes have synced.
 struct SyncedPart {
@@ -48,7 +45,7 @@ pub struct FileWriter {
     transfer: Arc<Transfer>,
     submitter: Submitter,
     id: FileId,
-    /// `None` before the version that admits attempts.
+    /// `None` if the file is already complete.
     attempt: Option<u64>,
     /// The command to submit if the writer is dropped unfinished.
     on_drop: Option<Command>,
@@ -86,7 +83,6 @@ impl FileWriter {
     ) -> Result<Self, FileError> {
         let (id, part_size) = (record.upload.file.id, record.upload.part_bytes);
         let (mut number, mut buffered) = (record.parts(), BytesMut::new());
-        let has_attempts = group.store().active_version() >= version::FILE_LIFECYCLE;
         let mut committed_prefix = None;
         if !record.is_complete() && !record.received.is_multiple_of(part_size.into()) {
             number -= 1;
@@ -96,30 +92,19 @@ impl FileWriter {
                 part.filter(|part| u64::from(part.len) == record.received % u64::from(part_size));
             let changed = SubmitError::Rejected(roost_storage::command::Rejection::Changed);
             let part = part.ok_or(changed)?;
-            committed_prefix = has_attempts.then_some(part);
+            committed_prefix = Some(part);
             buffered
                 .extend_from_slice(&transfer.read(PartName::new(id, number, &part), part).await?);
         }
         let attempt = match admitted {
-            None if has_attempts && !record.is_complete() => {
-                Some(Self::admit(transfer, submitter, id).await?)
-            }
+            None if !record.is_complete() => Some(Self::admit(transfer, submitter, id).await?),
             admitted => admitted,
         };
-        // Without attempts, only an upload that no retry can find is safe to cancel.
-        let is_unretryable = !record.upload.is_resumable
-            && record.upload.client_id.is_none()
-            && !record.is_complete();
-        let cancel = record
-            .owner
-            .clone()
-            .filter(|_| is_unretryable)
-            .map(|owner| Command::CancelFile { owner, id });
         let abandon = attempt.map(|attempt| Command::File(FileCommand::Abandon { id, attempt }));
         Ok(Self {
             attempt,
             committed_prefix,
-            on_drop: abandon.or(cancel),
+            on_drop: abandon,
             group: group.clone(),
             transfer: transfer.clone(),
             submitter: submitter.clone(),
@@ -140,9 +125,8 @@ impl FileWriter {
         submitter: &Submitter,
         id: FileId,
     ) -> Result<u64, SubmitError> {
-        let (group, idle_attempt) =
-            (&transfer.group, transfer.files.idle_attempts.lock().remove(&id));
-        if let Some(attempt) = idle_attempt
+        let (group, idle_attempt) = (&transfer.group, transfer.files.idle_attempts.remove(&id));
+        if let Some((_, attempt)) = idle_attempt
             && group.view(move |view| view.file_details(id)).await?.admits(attempt)
         {
             return Ok(attempt);
@@ -216,11 +200,7 @@ impl FileWriter {
         self.drain_to(0).await?;
         self.on_drop = None;
         if let Some(attempt) = self.attempt.filter(|_| self.committed < self.size) {
-            let mut idle_attempts = self.transfer.files.idle_attempts.lock();
-            if idle_attempts.len() >= MAX_IDLE_ATTEMPTS {
-                idle_attempts.clear();
-            }
-            idle_attempts.insert(self.id, attempt);
+            self.transfer.files.idle_attempts.insert(self.id, attempt);
         }
         Ok(self.committed)
     }

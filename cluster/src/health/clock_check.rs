@@ -8,7 +8,6 @@ use roost_raft::host;
 use roost_storage::command::Command;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::store::{Store, Times};
-use roost_storage::version;
 use tokio::time::Instant;
 
 use super::agreement::{ClockComparison, ClockTrust};
@@ -81,7 +80,7 @@ impl ClockCheck {
     /// The settled time for deletions that would result if this leader reported its clock now.
     pub(crate) fn settles_at_ms(&self, store: &Store) -> u64 {
         let (observations, now_ms) = (self.observations.lock(), host::unix_ms());
-        if store.active_version() < version::SETTLED_TIME || observations.is_shared() {
+        if observations.is_shared() {
             return now_ms;
         }
         let ran_ms = observations.reported_at.map_or(0, |since| millis(since.elapsed()));
@@ -104,7 +103,7 @@ impl ClockCheck {
         let ran_ms = millis(now.saturating_duration_since(reported_at));
         let Ok(reached) = ReachedTime::read(group).await else { return false };
         let next = reached.after_report(group.store().times(), host::unix_ms(), ran_ms);
-        let is_changed = next != reached && group.store().settings_version().is_some();
+        let is_changed = next != reached;
         let commands = is_changed.then(|| next.command()).into_iter();
         let commands = commands.chain([Command::Clock { shared, ran_ms }]).collect();
         let is_committed = group.propose_as_leader(commands).await;

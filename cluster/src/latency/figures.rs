@@ -50,7 +50,7 @@ impl fmt::Display for LatencyAdvice {
     }
 }
 
-/// A peer's round trip and reported values. Earlier releases report nothing.
+/// A peer's round trip and reported values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerLatency {
     /// The round trip to it.
@@ -113,9 +113,9 @@ pub(super) struct Peer {
 }
 
 impl Peer {
-    pub(super) fn record(&mut self, round_trip: Duration, report: Option<Report>) {
+    pub(super) fn record(&mut self, round_trip: Duration, report: Report) {
         self.round_trips.add(round_trip);
-        self.report = report;
+        self.report = Some(report);
     }
 }
 

@@ -13,7 +13,7 @@ use super::change::Membership;
 use super::checks::is_wildcard;
 use super::request::ask_member;
 use crate::group::Group;
-use crate::wire::{Answer, Call, NodeChange, NodeChangeError, peer_version};
+use crate::wire::{Answer, Call, NodeChange, NodeChangeError};
 
 /// Time for the leader to look for a node that moved.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -22,8 +22,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Members = BTreeMap<NodeId, MemberNode>;
 
-/// Announces this node's address if the membership has another. `responsive` lists the known members that are up and
-/// support address changes.
+/// Announces this node's address if the membership has another. `responsive` lists the known members that are up.
 ///
 /// The leader records the address. All members are notified, since this node may not know who leads, and an election may
 /// need its vote.
@@ -48,13 +47,7 @@ pub(crate) async fn announce(membership: &Membership, responsive: &BTreeSet<Node
     let change = NodeChange::Move { node, peer_addr: peer_addr.clone() };
     let deadline = group.deadline(ANNOUNCE_TIMEOUT);
     let notify = async |id: NodeId, member: MemberNode| {
-        let is_supported = match local.contains_key(&id) {
-            true => responsive.contains(&id),
-            false => {
-                group.transport.version(id, &member, deadline).await > Some(peer_version::INITIAL)
-            }
-        };
-        if !is_supported {
+        if local.contains_key(&id) && !responsive.contains(&id) {
             return Err(NodeChangeError::NotAvailable);
         }
         ask_member(group, (id, Some(&member)), change.clone(), deadline).await
@@ -75,7 +68,7 @@ pub(crate) async fn announce(membership: &Membership, responsive: &BTreeSet<Node
 /// member yet, to [`removal`](super::removal): waiting for a peer that is down would delay a new cluster's start.
 async fn fetch_members(group: &Group) -> Members {
     let deadline = group.deadline(RESPONSE_TIMEOUT);
-    let peers = group.transport.connected(peer_version::MEMBER_QUERY);
+    let peers = group.transport.connected();
     let copies = peers.into_iter().map(|id| async move {
         match group.transport.call(id, None, &Call::Members, deadline).await {
             Ok(Answer::Members(members)) => members,

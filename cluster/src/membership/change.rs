@@ -42,11 +42,6 @@ impl Membership {
         let elected_by = deadline.min(self.group.deadline(ELECTION_WAIT));
         let leader = self.group.replica.wait_leader(|_| true, elected_by).await;
         let leader = leader.ok_or(NodeChangeError::NotAvailable)?;
-        if let NodeChange::Join { .. } | NodeChange::Promote { .. } | NodeChange::Demote { .. } =
-            change
-        {
-            roles::check_version(&self.group)?;
-        }
         if leader != self.group.node_id {
             return ask_leader(&self.group, leader, change, deadline).await;
         }
@@ -64,6 +59,11 @@ impl Membership {
         change: NodeChange,
         deadline: Instant,
     ) -> Result<NodeChanged, NodeChangeError> {
+        // A majority may need a node's new address to reach the floor.
+        if !matches!(change, NodeChange::Move { .. } | NodeChange::Lead { .. }) {
+            let reached = tokio::time::timeout_at(deadline, self.group.replica.reach_floor());
+            reached.await.map_err(|_| NodeChangeError::Upgrading(version::FLOOR))?;
+        }
         let changes_members = !matches!(change, NodeChange::Lead { .. });
         let takes_vote = matches!(change, NodeChange::Demote { .. } | NodeChange::Remove { .. });
         let _leading = if takes_vote { Some(self.handover.needed.read().await) } else { None };
@@ -150,11 +150,8 @@ impl Membership {
         }
     }
 
-    /// Logs that a node ID must never be reused, once all nodes support such entries.
+    /// Logs that a node ID must never be reused.
     async fn retire(&self, node: NodeId, deadline: Instant) -> Result<(), NodeChangeError> {
-        if self.group.store().active_version() < version::EPOCHS {
-            return Ok(());
-        }
         let retired = self
             .proposer
             .propose(None, vec![Command::RetireNode { node }], Due::now(deadline))

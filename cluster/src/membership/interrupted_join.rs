@@ -5,7 +5,6 @@
 //! vote, so the join may simply begin again. A folder of any other cluster stays out.
 
 use roost_raft::NodeId;
-use roost_storage::version;
 use tokio::time::Instant;
 
 use crate::group::Group;
@@ -34,11 +33,9 @@ impl NodeHistory {
 
 /// Asks a node that this leader has just met whether its Raft state comes from an interrupted join.
 pub(crate) async fn was_joining(group: &Group, node: NodeId, deadline: Instant) -> bool {
-    let ask = async |call: Call| group.transport.call(node, None, &call, deadline).await;
-    let shard = group.shard;
-    let health = ask(Call::Health { shard }).await;
-    matches!(health, Ok(Answer::Health(health)) if health.version >= version::INTERRUPTED_JOINS)
-        && matches!(ask(Call::NodeHistory { shard }).await, Ok(Answer::NodeHistory(past)) if past.is_interrupted_join(&NodeHistory::of(group)))
+    let answer =
+        group.transport.call(node, None, &Call::NodeHistory { shard: group.shard }, deadline).await;
+    matches!(answer, Ok(Answer::NodeHistory(past)) if past.is_interrupted_join(&NodeHistory::of(group)))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use roost_raft::{MemberNode, NodeId};
-use roost_storage::{Gather as _, version};
+use roost_storage::Gather as _;
 use tokio::time::Instant;
 
 use super::checks::{check_remaining_quorum, highest_node_id, identify};
@@ -26,14 +26,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn refused<T>(why: String) -> Result<T, NodeChangeError> {
     Err(NodeChangeError::Refused(why))
-}
-
-/// Refuses what a leader of an older build would not understand.
-pub(crate) fn check_version(group: &Group) -> Result<(), NodeChangeError> {
-    if group.store().active_version() >= version::REPLICAS {
-        return Ok(());
-    }
-    Err(NodeChangeError::Upgrading(version::REPLICAS))
 }
 
 /// Rejects a new member at the size limit, not counting the one that it replaces.
@@ -158,15 +150,6 @@ pub(crate) async fn demote(
     Ok(NodeChanged::Done)
 }
 
-/// Whether every member that the cluster waits for knows a state machine version. `known` is what each one answered.
-pub(crate) fn all_support(
-    mut members: impl Iterator<Item = (NodeId, bool)>,
-    known: impl Fn(NodeId) -> Option<u32>,
-    version: u32,
-) -> bool {
-    members.all(|(id, is_replica)| is_replica || known(id) >= Some(version))
-}
-
 /// The members that a step of the whole cluster waits for. The leader leaves out replicas that do not take its log:
 /// those that it cannot reach, and those whose disk is full.
 pub(crate) fn awaited_members(
@@ -186,14 +169,6 @@ pub(crate) fn awaited_members(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_old_or_silent_replica_does_not_delay_a_new_version() {
-        let known = |id| [Some(8), Some(7), None][usize::try_from(id).unwrap()];
-        assert!(all_support([(0, false), (1, true), (2, true)].into_iter(), known, 8));
-        assert!(!all_support([(0, false), (1, false)].into_iter(), known, 8));
-        assert!(!all_support([(0, false), (2, false)].into_iter(), known, 8));
-    }
 
     #[test]
     fn only_one_replacement_may_exceed_the_largest_size() {

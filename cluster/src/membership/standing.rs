@@ -64,7 +64,7 @@ impl Standing {
             | Call::Rejoin { .. }
             | Call::AuthorityKey { .. }
             | Call::Bucket { .. }
-            | Call::Claim { .. }
+            | Call::Unused
             | Call::Claims(_)
             | Call::AskOnline { .. }
             | Call::AskForeground { .. }
@@ -128,7 +128,7 @@ async fn ask_members(group: &Group, caller: NodeId) -> Standing {
     let known = group.replica.members();
     let deadline = group.deadline(RESPONSE_TIMEOUT);
     let ask = |(id, member)| async move {
-        (id, group.transport.call_if_supported(id, &member, &Call::Members, deadline).await)
+        (id, group.transport.call(id, Some(&member), &Call::Members, deadline).await.ok())
     };
     let mut answers: FuturesUnordered<_> = group.peers().map(ask).collect();
     // Members join one at a time, each with a majority of those before. So any majority has a node that knows of the next.

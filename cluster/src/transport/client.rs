@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use super::greeting::LocalIdentity;
 use super::link::{Link, LinkConnection};
 use super::removal::Removal;
-use crate::wire::{self, Answer, Call, Hello, peer_version};
+use crate::wire::{self, Answer, Call, Hello};
 
 /// Failed calls over this time, without any that succeeded, drop the connection.
 const FAILURE_TIMEOUT: Duration = Duration::from_millis(800);
@@ -138,13 +138,14 @@ impl Transport {
         self.inner.configured.keys().copied()
     }
 
-    /// The peers with an open connection that speaks at least this protocol version.
-    pub(crate) fn connected(&self, version: u8) -> BTreeSet<NodeId> {
+    /// The peers with an open connection.
+    pub(crate) fn connected(&self) -> BTreeSet<NodeId> {
         let peers = self.inner.peers.lock().clone();
-        let speaks = |peer: &Peer| {
-            peer.short.live().is_some_and(|live| live.connection.version() >= version)
-        };
-        peers.into_iter().filter(|(_, peer)| speaks(peer)).map(|(id, _)| id).collect()
+        peers
+            .into_iter()
+            .filter(|(_, peer)| peer.short.live().is_some())
+            .map(|(id, _)| id)
+            .collect()
     }
 
     /// What is known of this node's own removal, and of peers that were removed.
@@ -228,31 +229,6 @@ impl Transport {
         deadline: Instant,
     ) -> Result<Answer, TransportError> {
         self.send(target, node, encoded(call), deadline).await
-    }
-
-    /// A call that older peers do not know, and are not sent. `None` for them, and if there is no answer.
-    pub(crate) async fn call_if_supported(
-        &self,
-        target: NodeId,
-        node: &MemberNode,
-        call: &Call,
-        deadline: Instant,
-    ) -> Option<Answer> {
-        let call = encoded(call);
-        let live = timeout_at(deadline, self.connection(target, Some(node), Lane::of(&call))).await;
-        live.ok()?.ok().filter(|live| live.connection.version() > peer_version::INITIAL)?;
-        self.send(target, Some(node), call, deadline).await.ok()
-    }
-
-    /// The version of the peer protocol that a peer speaks; `None` if it cannot be reached.
-    pub(crate) async fn version(
-        &self,
-        target: NodeId,
-        node: &MemberNode,
-        deadline: Instant,
-    ) -> Option<u8> {
-        let live = timeout_at(deadline, self.connection(target, Some(node), Lane::Short)).await;
-        Some(live.ok()?.ok()?.connection.version())
     }
 
     /// Opens the connection for large calls, unless it is open. A failure shows in the next call.

@@ -11,7 +11,7 @@ use roost_storage::store::Thresholds;
 
 use super::link::LinkConnection;
 use crate::runs::{Expected, Refusal, Runs};
-use crate::wire::{self, Answer, Call, Greeting, Hello, peer_version};
+use crate::wire::{self, Answer, Call, Greeting, Hello};
 
 /// This node's identity.
 #[derive(Clone)]
@@ -46,13 +46,13 @@ pub(super) async fn ask(connection: &dyn LinkConnection, call: &Call) -> Result<
         .map_err(|error| error.to_string())
 }
 
-/// Sends this node's handshake, with its runs if the peer supports them.
+/// Sends this node's handshake.
 pub(super) async fn greet(
     connection: &dyn LinkConnection,
     own: &LocalIdentity,
 ) -> Result<Answer, String> {
     let hello = (own.hello)();
-    let call = match own.runs.as_ref().filter(|_| connection.version() >= peer_version::RUNS) {
+    let call = match &own.runs {
         Some(runs) => Call::Greeting(runs.greeting(hello)),
         None => Call::Hello(hello),
     };

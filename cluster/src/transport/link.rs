@@ -12,7 +12,7 @@ use roost_storage::codec;
 use roost_storage::store::Thresholds;
 
 use super::tls::{PeerTls, TlsError};
-use crate::wire::{self, Answer, Call, Greeting, Hello, peer_version};
+use crate::wire::{self, Answer, Call, Greeting, Hello};
 
 /// A node's access to the peer network.
 #[async_trait]
@@ -48,11 +48,6 @@ pub trait LinkConnection: Send + Sync + 'static {
     /// Sends a request, given as a list of buffers, and returns its response. Requests on one connection may be
     /// reordered.
     async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError>;
-
-    /// The newest version of the peer protocol that both ends speak.
-    fn version(&self) -> u8 {
-        peer_version::NEWEST
-    }
 
     /// Whether the connection is closed.
     fn is_closed(&self) -> bool;

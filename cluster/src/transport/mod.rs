@@ -25,7 +25,7 @@ use std::net::{SocketAddr, TcpListener};
 use roost_raft::{MemberNode, NodeId, Timing};
 
 use self::tls::ANY_NODE;
-use crate::wire::{Answer, Call, peer_version};
+use crate::wire::{Answer, Call};
 
 pub(crate) use client::Transport;
 pub(crate) use greeting::{LocalIdentity, check_store};
@@ -59,9 +59,6 @@ pub(crate) async fn members_at(
 ) -> Result<BTreeMap<NodeId, MemberNode>, String> {
     let link = client_only(tls, timing).map_err(|error| error.to_string())?;
     let connection = link.connect(ANY_NODE, address).await?;
-    if connection.version() < peer_version::MEMBER_QUERY {
-        return Err(format!("{address} runs an older version"));
-    }
     match greeting::ask(&*connection, &Call::Members).await? {
         Answer::Members(members) => Ok(members),
         _ => Err("unexpected response".to_owned()),

@@ -23,7 +23,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::frames::{self, read_body, read_header};
 use super::link::{Link, LinkConnection, PeerServer};
-use super::tls::{PeerTls, TlsError, node_name, peer_of, version_of};
+use super::tls::{PeerTls, TlsError, node_name, peer_of};
 use crate::wire::{MAX_FRAME_BYTES, MAX_NODES};
 
 /// Silence after which the OS drops a connection, even one with data in flight.
@@ -108,11 +108,10 @@ impl Link for TcpLink {
             connector.connect(name, stream).await
         };
         let stream = connecting.await.map_err(|error| format!("{address}: {error}"))?;
-        let version = version_of(stream.get_ref().1.alpn_protocol());
         let (read, write) = tokio::io::split(stream.into());
         let shared = Arc::new(Shared { calls: Calls::default(), writer: FrameWriter::new(write) });
         let task = self.spawn(ResponseReader(shared.clone()).read_responses(read));
-        Ok(Arc::new(TcpConnection { shared, task, version }))
+        Ok(Arc::new(TcpConnection { shared, task }))
     }
 
     async fn serve(&self, server: PeerServer) {
@@ -325,7 +324,6 @@ impl Drop for Pending<'_> {
 struct TcpConnection {
     shared: Arc<Shared>,
     task: AbortHandle,
-    version: u8,
 }
 
 #[async_trait]
@@ -338,10 +336,6 @@ impl LinkConnection for TcpConnection {
         let _pending = Pending(&self.shared.calls, call);
         self.shared.writer.write(call, &request).await.map_err(|error| lost(&error))?;
         answer.await.map_err(|_| ended())
-    }
-
-    fn version(&self) -> u8 {
-        self.version
     }
 
     fn is_closed(&self) -> bool {

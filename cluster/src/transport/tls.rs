@@ -10,13 +10,11 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::time_provider::TimeProvider;
 
-use crate::wire::peer_version;
-
 /// A wildcard ID that accepts any node of the cluster.
 pub(super) const ANY_NODE: NodeId = 0;
 
-/// The versions of the peer protocol, the preferred one first.
-const ALPN: [&[u8]; 2] = [b"roost-peer/2", b"roost-peer/1"];
+/// The peer protocol and its version.
+const ALPN: &[u8] = b"roost-peer/2";
 
 /// Why the peer transport could not be set up.
 #[derive(Debug, thiserror::Error)]
@@ -88,7 +86,7 @@ impl PeerTls {
             .with_client_cert_verifier(verifier)
             .with_single_cert(self.chain.clone(), self.key.clone_key())
             .map_err(setup)?;
-        config.alpn_protocols = ALPN.map(<[u8]>::to_vec).into();
+        config.alpn_protocols = vec![ALPN.to_vec()];
         // No session resumption: connections are long-lived, and each authenticates afresh.
         config.send_tls13_tickets = 0;
         Ok(config)
@@ -102,7 +100,7 @@ impl PeerTls {
             .with_root_certificates(self.roots.clone())
             .with_client_auth_cert(self.chain.clone(), self.key.clone_key())
             .map_err(setup)?;
-        config.alpn_protocols = ALPN.map(<[u8]>::to_vec).into();
+        config.alpn_protocols = vec![ALPN.to_vec()];
         config.resumption = rustls::client::Resumption::disabled();
         Ok(config)
     }
@@ -115,11 +113,6 @@ fn setup(error: impl std::fmt::Display) -> TlsError {
 /// The name that a node's certificate carries.
 pub(crate) fn node_name(id: NodeId) -> String {
     if id == ANY_NODE { "roost".to_owned() } else { format!("node-{id}.roost") }
-}
-
-/// The version of the peer protocol that a handshake agreed on.
-pub(crate) fn version_of(protocol: Option<&[u8]>) -> u8 {
-    if protocol == Some(ALPN[0]) { peer_version::NEWEST } else { peer_version::INITIAL }
 }
 
 /// Which node a verified certificate chain names.

@@ -5,7 +5,6 @@ mod forward;
 mod handshake;
 mod health;
 mod membership;
-pub(crate) mod peer_version;
 mod read_point;
 mod soft_state;
 
@@ -17,7 +16,7 @@ use roost_raft::history::Elected;
 use roost_raft::{MemberNode, NodeId};
 use roost_storage::command::{Command, Outcome};
 use roost_storage::files::Part;
-use roost_storage::model::{ConversationId, DeviceId, ShardId, UserId};
+use roost_storage::model::{ConversationId, ShardId, UserId};
 use roost_storage::parts::PartName;
 use roost_storage::store::Thresholds;
 use roost_storage::{Fault, codec};
@@ -60,8 +59,8 @@ pub(crate) enum Call {
     Forward { shard: ShardId, origin: Origin, ttl_ms: u64, commands: Vec<Command> },
     /// Requests a read index.
     ReadIndex { shard: ShardId, ttl_ms: u64 },
-    /// A device is connected at the calling node now.
-    Claim { user: UserId, device: DeviceId, time: ClaimTime },
+    /// No node sends it. It keeps the later calls at their numbers.
+    Unused,
     /// Requests these users' connected devices, and subscribes to changes for a while.
     AskOnline { users: Vec<UserId> },
     /// These devices of these users are connected to the calling node now, and no others.
@@ -82,7 +81,7 @@ pub(crate) enum Call {
     Traced { shard: ShardId, requests: Vec<Traced> },
     /// Requests the membership history of a joining node that already has Raft state.
     NodeHistory { shard: ShardId },
-    /// Replaces [`Call::Hello`]. This call and those after it need [`peer_version::RUNS`].
+    /// [`Call::Hello`] of a node whose replica runs.
     Greeting(Greeting),
     /// The called node runs on an older copy of its data folder.
     Outdated { reason: String },
@@ -90,30 +89,27 @@ pub(crate) enum Call {
     Members,
     /// Requests the private key of this certificate authority.
     AuthorityKey { fingerprint: String },
-    /// Any number of [`Call::Claim`] in one.
+    /// These devices are connected at the calling node now.
     Claims(Vec<Claim>),
     /// Requests the peer's latency report.
     Latency,
-    /// Sync this part of a file. This call and those after it need [`FILES`](roost_storage::version::FILES).
+    /// Sync this part of a file.
     StorePart { shard: ShardId, name: PartName, part: Part, bytes: Bytes },
     /// Requests a file part, if the peer has an intact copy.
     FetchPart { shard: ShardId, name: PartName, part: Part },
     /// Asks whether the peer has every file part committed up to `index`, waiting up to `ttl_ms`.
     Filled { shard: ShardId, index: u64, ttl_ms: u64 },
-    /// Ephemeral events to deliver once the peer has applied this index. Needs
-    /// [`THREADS`](roost_storage::version::THREADS).
+    /// Ephemeral events to deliver once the peer has applied this index.
     Live { shard: ShardId, applied: u64, events: Vec<LiveEvent> },
     /// Wraps the handshake of a node with non-default store thresholds, as in some tests.
     WithThresholds { thresholds: Thresholds, greeting: Bytes },
-    /// [`Call::StorePart`] with only the bytes that follow a shorter version. It needs
-    /// [`FILE_LIFECYCLE`](roost_storage::version::FILE_LIFECYCLE).
+    /// [`Call::StorePart`] with only the bytes that follow a shorter version.
     ExtendPart { shard: ShardId, name: PartName, part: Part, shorter: Part, rest: Bytes },
-    /// A request about streamed text, handled once `applied` is reached. Needs
-    /// [`STOPS`](roost_storage::version::STOPS).
+    /// A request about streamed text, handled once `applied` is reached.
     Text { shard: ShardId, applied: u64, message: (ConversationId, u64), request: TextRequest },
-    /// An object storage request. Needs [`FILE_BUCKETS`](roost_storage::version::FILE_BUCKETS).
+    /// An object storage request.
     Bucket { shard: ShardId, call: Box<BucketCall> },
-    /// [`Call::Forward`] behind another batch. It needs [`PIPELINING`](roost_storage::version::PIPELINING).
+    /// [`Call::Forward`] behind another batch.
     ForwardAfter {
         shard: ShardId,
         origin: Origin,
@@ -121,9 +117,9 @@ pub(crate) enum Call {
         ttl_ms: u64,
         commands: Vec<Command>,
     },
-    /// Requests the users who cost the peer most. Needs [`USER_LIMITS`](roost_storage::version::USER_LIMITS).
+    /// Requests the users who cost the peer most.
     Usage,
-    /// A forwarded batch that may wait `wait_ms` for the next entry. Needs [`DEFERRAL`](roost_storage::version::DEFERRAL).
+    /// A forwarded batch that may wait `wait_ms` for the next entry.
     ForwardDeferred {
         shard: ShardId,
         origin: Origin,
@@ -132,8 +128,7 @@ pub(crate) enum Call {
         wait_ms: u64,
         commands: Vec<Command>,
     },
-    /// Asks which of these users have, or just had, a foreground connection. Needs
-    /// [`FOREGROUND`](roost_storage::version::FOREGROUND).
+    /// Asks which of these users have, or just had, a foreground connection.
     AskForeground { users: Vec<UserId> },
 }
 
@@ -161,7 +156,7 @@ pub(crate) enum Answer {
     Forward(Result<(u64, Vec<Outcome>), LeaderError>),
     /// To [`Call::ReadIndex`].
     ReadIndex(Result<ReadPoint, LeaderError>),
-    /// To [`Call::Claim`].
+    /// To [`Call::Claims`].
     Claimed,
     /// The call is not taken at all.
     Refused(String),

@@ -75,10 +75,6 @@ fn calls_keep_their_bytes() {
             "01020003fb2c0101fbb80b010703626f620377656207",
         ),
         (Call::ReadIndex { shard, ttl_ms: 1_500 }, "010300fbdc05"),
-        (
-            Call::Claim { user: user.clone(), device, time: ClaimTime { term: 9, count: 10 } },
-            "010403626f6203776562090a",
-        ),
         (Call::AskOnline { users: vec![user.clone()] }, "01050103626f62"),
         (Call::Online { users }, "01060103626f62010377656201fb2c01"),
         (

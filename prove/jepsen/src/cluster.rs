@@ -49,8 +49,6 @@ pub(crate) struct Cluster {
     binary: PathBuf,
     /// The binary that nodes run before the upgrade.
     before: Option<PathBuf>,
-    /// The newest state machine version of the program that they start with.
-    first_version: u64,
     folder: PathBuf,
     settings: Vec<String>,
     clocks: bool,
@@ -99,7 +97,6 @@ impl Cluster {
         let mut cluster = Self {
             binary: options.binary()?,
             before: options.before.as_deref().map(Path::canonicalize).transpose()?,
-            first_version: 0,
             settings: options.settings(),
             clocks: options.kinds().contains(&Kind::Clock),
             // As by default.
@@ -129,7 +126,6 @@ impl Cluster {
             }
         }
         cluster.launch_all().await?;
-        cluster.first_version = cluster.supported_version().await?;
         Ok(cluster)
     }
 

@@ -1,7 +1,7 @@
 //! Pipelined appends to one peer.
 //!
 //! Entries are sent as soon as the log has them, within a [window](crate::pacing) of bytes. The follower restores their
-//! order. Older builds cannot, so entries wait for the previous reply until [`version::PIPELINING`] is active.
+//! order.
 
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -13,7 +13,6 @@ use openraft::EntryPayload;
 use openraft::error::{NetworkError, RPCError};
 use openraft::network::RPCTypes;
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
-use roost_storage::version;
 use tokio::time::{Instant, timeout};
 
 use super::{Peer, TransportError, unexpected};
@@ -130,11 +129,7 @@ impl Appends<'_> {
         };
         self.bytes_in_flight -= bytes;
         self.has_failed = !matches!(reply, Ok(Ok(_)));
-        if !self.may_pipeline && bytes > 0 {
-            let store = self.peer.network.store.upgrade();
-            self.may_pipeline =
-                store.is_some_and(|store| store.active_version() >= version::PIPELINING);
-        }
+        self.may_pipeline |= bytes > 0;
         Poll::Ready(Some(reply))
     }
 

@@ -14,6 +14,8 @@ pub(super) struct DiskState {
     resigns: bool,
 }
 
+const FLOOR_POLL_INTERVAL: std::time::Duration = std::time::Duration::from_millis(20);
+
 impl Replica {
     /// The node's supervisor. The jobs of this group stop with the replica.
     pub fn jobs(&self) -> &Jobs {
@@ -60,23 +62,34 @@ impl Replica {
         }
     }
 
+    /// Waits until the [floor](roost_storage::version::FLOOR) is active here.
+    pub async fn reach_floor(&self) {
+        while self.store().is_below_floor() {
+            tokio::time::sleep(FLOOR_POLL_INTERVAL).await;
+        }
+    }
+
     /// Whether it has a leader, and has applied its whole log.
     fn is_settled(&self) -> bool {
         let status = self.status();
         status.leader.is_some() && status.applied >= status.last_log && self.incoming().is_none()
     }
 
-    /// Tells the supervisor whether this node leads, and when the replica has stopped.
+    /// Tells the supervisor whether this node leads, and when the replica has stopped. Below the
+    /// [floor](roost_storage::version::FLOOR), the leader's jobs do not start.
     async fn follow_leadership(&self) {
         let (mut leadership, mut disk) = (self.leadership.clone(), self.disk.subscribe());
         loop {
-            self.jobs.set_leading(self.leader() == Some(self.node_id()));
+            let leads = self.leader() == Some(self.node_id());
+            let awaits_floor = leads && self.store().is_below_floor();
+            self.jobs.set_leading(leads && !awaits_floor);
             self.jobs.wake();
             let is_running = jobs::idle(async {
                 tokio::select! {
                     biased;
                     changed = leadership.changed() => changed.is_ok(),
                     _ = disk.changed() => true,
+                    () = self.reach_floor(), if awaits_floor => true,
                 }
             });
             if !is_running.await {

@@ -80,6 +80,4 @@ pub enum EvictionBlocked {
     TooFewMessages,
     /// The space of the last round has not been reclaimed yet.
     SpaceNotBack,
-    /// Not all nodes run this version yet.
-    Upgrading,
 }

@@ -23,7 +23,6 @@ use roost_outbound::{Backoff, Problem, Scope};
 use roost_protocol::ErrorBody;
 use roost_storage::model::SettingId;
 use roost_storage::store::MetadataKey;
-use roost_storage::version;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -95,8 +94,7 @@ async fn renew(service: &Service, certificates: &Certificates) {
     let names = service.options.acme_domains.join(", ");
     let (mut next, mut backoff_steps) = (Instant::now(), 0);
     while jobs::tick().await {
-        // Older state machine versions have no settings.
-        if service.version() >= version::METADATA && Instant::now() >= next {
+        if Instant::now() >= next {
             let problem = match next_action(service).await {
                 // The cluster cannot be read now, which says nothing about the certificate.
                 Err(_) => certificates.problem(),

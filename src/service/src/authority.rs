@@ -16,15 +16,13 @@ use anyhow::{Context as _, Error, anyhow};
 use futures_util::FutureExt as _;
 use roost_api::authority::{Ca, CaRotation, RotationStep as Step};
 use roost_cluster::jobs::{self, Job};
-use roost_cluster::{NodeId, PeerTls, SubmitError, host};
+use roost_cluster::{NodeId, PeerTls, host};
 use roost_config::keys::{
     ClusterKeys, KeyError, fingerprint, from_pem, hosts_of, is_issued_by, to_pem,
 };
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::command::Rejection;
 use roost_storage::model::SettingId;
 use roost_storage::store::MetadataKey;
-use roost_storage::version;
 use rustls::pki_types::CertificateDer;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
@@ -34,8 +32,6 @@ use crate::settings::change::change;
 use crate::settings::stored;
 use crate::{Certificate, Service, tls};
 
-/// The state machine version that a rotation requires.
-const MIN_VERSION: u32 = version::PERMISSIONS;
 /// Default poll interval.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Poll interval while a key is missing or a rotation is in progress.
@@ -275,9 +271,6 @@ pub async fn shown(service: &Service) -> Result<Ca, ErrorBody> {
 /// Begins a rotation, unless one is under way.
 pub async fn start(service: &Service) -> Result<(), ErrorBody> {
     service.cluster.read_barrier(service.deadline()).await.map_err(|why| submit_error(&why))?;
-    if service.version() < MIN_VERSION {
-        return Err(submit_error(&SubmitError::Rejected(Rejection::NotYet(MIN_VERSION))));
-    }
     let keys = read_keys(service).await.map_err(internal)?;
     let applicable = |setting: &Option<Setting>| setting.clone().filter(|it| it.applies_to(&keys));
     if applicable(&stored(service, &about())?).is_some_and(|it| it.rotation.is_some()) {

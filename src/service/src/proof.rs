@@ -87,15 +87,18 @@ fn require(identity: &Identity, needed: Rights) -> Result<(), ErrorBody> {
 }
 
 impl Service {
-    /// Refuses clients while this node is cut off, cannot keep up, or does not know the cluster's time yet.
+    /// Refuses clients while this node is cut off, cannot keep up, or has not [started](roost_cluster::Cluster::has_started).
     ///
     /// # Errors
     /// `not_available`, with the reason.
     pub fn check_fit(&self) -> Result<(), ErrorBody> {
         let why = match self.cluster.unfit() {
             Some(why) => why.to_string(),
-            None if self.cluster.knows_time() => return Ok(()),
+            None if self.cluster.has_started() => return Ok(()),
             None if self.has_stopped() => return Err(submit_error(&SubmitError::Stopped)),
+            None if self.cluster.awaits_upgrade() => {
+                "this cluster's upgrade is not finished".to_owned()
+            }
             None => "this node has not reached a leader since it started".to_owned(),
         };
         Err(error(ErrorCode::NotAvailable, format!("{why}; use another node")))
@@ -106,10 +109,12 @@ impl Service {
         self.cluster.removed().is_some() || self.hub.stopped().borrow().is_some()
     }
 
-    /// Lets a request that arrives right after a start wait briefly for the cluster's time.
+    /// Lets a request that arrives right after a start wait briefly for its end.
     pub(crate) async fn await_start(&self) {
-        if !self.cluster.knows_time() && self.cluster.unfit().is_none() && !self.has_stopped() {
-            Box::pin(self.cluster.wait_for_time(self.options.barrier_timeout)).await;
+        if !self.cluster.has_started() && self.cluster.unfit().is_none() && !self.has_stopped() {
+            let started =
+                tokio::time::timeout(self.options.barrier_timeout, self.cluster.started());
+            drop(Box::pin(started).await);
         }
     }
 

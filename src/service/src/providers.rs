@@ -163,7 +163,7 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Credential,
     let has_all_sets = service.providers.has_all_sets();
     let verifier = &service.auth.verifier;
     let sources = &service.providers.0;
-    let knows_time = service.cluster.knows_time();
+    let knows_time = service.cluster.has_started();
     let why = match verify_now(service, token) {
         Ok(credential) => return Ok(credential),
         Err(AuthError::Expired | AuthError::NotYetValid | AuthError::IssuedInFuture)

@@ -7,7 +7,7 @@ use roost_protocol::{
 };
 use roost_storage::command::Command;
 use roost_storage::model::UserId;
-use roost_storage::{store, version};
+use roost_storage::store;
 
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{error, field};
@@ -20,10 +20,7 @@ impl Write for MarkRead {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let (user, conversation, seq) =
             (by.user.clone(), conversation_id(&self.conversation)?, self.seq);
-        Ok(match by.version >= version::PERMISSIONS {
-            true => Command::ReadPrivately { user, conversation, seq },
-            false => Command::Read { user, conversation, seq },
-        })
+        Ok(Command::ReadPrivately { user, conversation, seq })
     }
 }
 

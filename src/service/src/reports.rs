@@ -4,9 +4,9 @@ use roost_api::reports::{Report, ReportsPage, ReportsQuery};
 use roost_api::{Deleted, Freshness};
 use roost_protocol::size::MAX_PAGE_BYTES;
 use roost_protocol::{self as protocol, ErrorBody, ErrorCode};
+use roost_storage::codec;
 use roost_storage::command::Command;
 use roost_storage::reports::MessageReport;
-use roost_storage::{codec, version};
 
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error, field};
@@ -27,7 +27,7 @@ impl Write for protocol::Report {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let subject = match (&self.user, &self.conversation, self.seq) {
             (Some(user), None, None) => roost_storage::reports::Reported::User(user_id(user)?),
-            (None, Some(id), Some(seq)) if by.version >= version::LASTING_REPORTS => {
+            (None, Some(id), Some(seq)) => {
                 let mut report = MessageReport::new(
                     by.user.clone(),
                     conversation_id(id)?,
@@ -37,9 +37,6 @@ impl Write for protocol::Report {
                 report.sender = field("sender", self.sender.as_deref().map(user_id).transpose())?;
                 report.text.clone_from(&self.text);
                 return Ok(Command::ReportMessage(Box::new(report)));
-            }
-            (None, Some(conversation), Some(seq)) => {
-                roost_storage::reports::Reported::Message(conversation_id(conversation)?, seq)
             }
             _ => {
                 return Err(bad_request(

@@ -9,7 +9,6 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::SettingId;
 use roost_storage::store::MetadataKey;
 use roost_storage::users::AccessChange;
-use roost_storage::version;
 use serde::{Deserialize, Serialize};
 
 use crate::convert::user_id;
@@ -196,10 +195,10 @@ impl Service {
         keep(self, setting, None::<&()>).await.map(|()| revocation(at_ms))
     }
 
-    /// The time of a revocation that all nodes can enforce.
+    /// The time of a revocation, once this node knows the cluster's latest.
     async fn begin_revocation(&self) -> Result<u64, ErrorBody> {
         self.read_barrier().await?;
-        self.require_version(version::ISSUERS).map(|()| self.unix_ms())
+        Ok(self.unix_ms())
     }
 
     async fn change_revocations(

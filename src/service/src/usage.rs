@@ -10,7 +10,6 @@ use parking_lot::Mutex;
 use roost_api::usage::{Usage, UserCost};
 use roost_protocol::ErrorBody;
 use roost_storage::model::UserId;
-use roost_storage::version;
 use tokio::time::Instant;
 
 use crate::requests::shares;
@@ -135,10 +134,9 @@ fn costliest(mut all: Vec<UserCost>) -> Vec<UserCost> {
 impl Service {
     /// The users who cost most, at all nodes together.
     pub async fn usage(&self, _: &Admin) -> Result<Usage, ErrorBody> {
-        let is_supported = self.version() >= version::USER_LIMITS;
         let peers = self.cluster.status().nodes.into_keys().filter(|id| *id != self.node_id());
         let reports = join_all(peers.map(|peer| async move {
-            let report = if is_supported { self.cluster.ask_usage(peer).await.ok() } else { None };
+            let report = self.cluster.ask_usage(peer).await.ok();
             (peer, report.and_then(|it| serde_json::from_slice::<Vec<UserCost>>(&it).ok()))
         }));
         let mut usage = Usage::default();

@@ -102,7 +102,6 @@ pub(crate) fn why_blocked(why: EvictionBlocked) -> impl std::fmt::Display {
         EvictionBlocked::OtherFiles => roost_cluster::EvictionBlocked::OtherFiles,
         EvictionBlocked::TooFewMessages => roost_cluster::EvictionBlocked::TooFewMessages,
         EvictionBlocked::SpaceNotBack => roost_cluster::EvictionBlocked::SpaceNotBack,
-        EvictionBlocked::Upgrading => roost_cluster::EvictionBlocked::Upgrading,
     }
 }
 

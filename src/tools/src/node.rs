@@ -15,7 +15,6 @@ use roost_api::nodes::{
 use roost_api::verdict::{CLOCK_PATH, ClockAccepted};
 use roost_cluster::MAX_NODES;
 use roost_config::host_of;
-use roost_storage::version::REPLICAS;
 use tokio::time::sleep;
 
 use super::api::is_loopback;
@@ -298,14 +297,6 @@ async fn promote(node: u64, target: &Target) -> anyhow::Result<()> {
 async fn add(request: NewNode, target: &Target) -> anyhow::Result<()> {
     check_address(&request.peer_addr)?;
     let node = request.node;
-    if request.replica {
-        // An older node would ignore that, and add a voter.
-        let cluster: NodeStatus = target.api()?.fetch(Method::GET, CLUSTER_PATH).await?;
-        // `rules` is the active state machine version.
-        if cluster.rules < Some(REPLICAS) {
-            bail!("replicas require state machine version {REPLICAS}: upgrade all nodes first");
-        }
-    }
     let mut reported = false;
     loop {
         let added: NodeAdded = target.api()?.submit(Method::POST, NODES_PATH, &request).await?;

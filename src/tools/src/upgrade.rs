@@ -30,7 +30,8 @@ enum Action {
     /// Check whether a node can be stopped now, and which one is next
     ///
     /// Exits with status 0 if all voters respond, can serve, agree and are caught up; otherwise reports what to wait
-    /// for and exits with status 7. While a node runs 0.1.5 or older, it also lists what this build changes for the cluster.
+    /// for and exits with status 7. It also refuses a cluster older than 0.1.5, whose nodes must all be stopped first. While a
+    /// node runs 0.1.5 or older, it lists what this build changes for the cluster.
     Check {
         #[command(flatten)]
         target: Target,
@@ -43,6 +44,16 @@ impl Upgrade {
         let mut answers = target.survey().await?;
         table(&answers).iter().for_each(|line| say!("{line}"));
         changes::show_for_cluster(&answers, &target).await;
+        if let Some(active) =
+            statuses(&answers).filter_map(|it| it.rules).max().filter(|it| *it < version::FLOOR)
+        {
+            let message = format!(
+                "a rolling upgrade needs state machine version {}, which 0.1.5 activates, and this cluster has {active}: stop all \
+                 nodes, then start them with this build",
+                version::FLOOR
+            );
+            return Err(Failure::new(Cause::Unhealthy, message).into());
+        }
         let (failure, advice, replicas) =
             (verdict(&answers, 0), advice(&answers), replicas(&answers));
         problems(&answers).iter().for_each(|trouble| note!("{trouble}"));

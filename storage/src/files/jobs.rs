@@ -13,7 +13,7 @@ use crate::retention::EXPIRED_KEPT_MS;
 use crate::retention::eviction_plan::Evictions as _;
 use crate::store::View;
 use crate::store::lookup::Lookup;
-use crate::{Fault, store, version};
+use crate::{Fault, store};
 
 /// Maximum index entries that one scan reads from each index.
 const MAX_ENTRIES_PER_SCAN: usize = 4 * FILES_PER_STEP;
@@ -82,14 +82,9 @@ impl View<'_> {
         now_ms: u64,
     ) -> Result<Vec<Command>, Fault> {
         let (state, mut commands) = (self.state(), Vec::new());
-        if !state.since(version::FILES) {
-            search.ended = true;
-            return Ok(commands);
-        }
-        let is_indexed = state.since(version::FILE_LIFECYCLE);
         let times = (now_ms, self.evicted_to_ms(state.now_ms, now_ms)?);
         // Eviction selects by send time, which is not indexed.
-        if !search.has_seen_delivered && (!is_indexed || times.1.is_some()) {
+        if !search.has_seen_delivered && times.1.is_some() {
             let entries =
                 self.metadata_after(keys::all_delivered(), &search.after, FILES_PER_STEP)?;
             search.has_seen_delivered = entries.len() < FILES_PER_STEP;
@@ -107,21 +102,8 @@ impl View<'_> {
             }
             search.after.clear();
         }
-        if is_indexed {
-            commands.extend(self.due_files(&mut search.empty_ranges, now_ms)?);
-            search.ended = true;
-            return Ok(commands);
-        }
-        let entries = self.metadata_after(keys::all_unheld(), &search.after, FILES_PER_STEP)?;
-        search.ended = entries.len() < FILES_PER_STEP;
-        let mut files = Vec::new();
-        for (key, value) in entries {
-            if decode::<u64>(&value)? <= now_ms {
-                files.push(keys::last_file(&key)?);
-            }
-            search.after = key;
-        }
-        commands.extend((!files.is_empty()).then_some(Command::DropFiles { files }));
+        commands.extend(self.due_files(&mut search.empty_ranges, now_ms)?);
+        search.ended = true;
         Ok(commands)
     }
 

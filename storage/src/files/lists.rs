@@ -6,13 +6,13 @@ use super::limits::FILES_PER_STEP;
 use super::model::{FileId, FileRecord, Keeping};
 use super::query::FileLookup as _;
 use super::{gc_index, keys, removal};
+use crate::Fault;
 use crate::model::{ConversationId, UserId};
 use crate::parts::BLOCK_BYTES;
 use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::keys::{last_number, with_number};
 use crate::store::lookup::Lookup;
-use crate::{Fault, version};
 
 /// Maximum messages scanned per page among those that predate the file index.
 const UNINDEXED_PER_PAGE: u64 = 1_000;
@@ -77,7 +77,7 @@ impl View<'_> {
         };
         let (after, limit) = (after.clamp(record.deleted_to(), record.tail), limit.max(1));
         let mut messages = listed(keys::messages_in(id), after, limit + 1)?;
-        if !self.state().since(version::FILE_LIFECYCLE) || gc_index::migration(self)?.is_some() {
+        if gc_index::migration(self)?.is_some() {
             let first = after.max(record.gone_to()) + 1;
             let older_to =
                 listed(keys::messages_in(id), 0, 1)?.pop().map_or(record.tail, |seq| seq - 1);

@@ -3,15 +3,13 @@
 use std::ops::Bound;
 
 use super::keys;
-use crate::command::{Command, Reply};
-use crate::conversations::ConversationRecord;
+use crate::command::Reply;
 use crate::model::ConversationId;
-use crate::retention::expiry::{self, ExpiryFilter};
-use crate::retention::{EXPIRY_STEP_SEGMENTS, ExpirySearch, MAX_EXPIRED_PER_COMMAND};
+use crate::retention::expiry::{self};
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Refusal, Tx};
-use crate::store::{View, lookup, metadata, records};
+use crate::store::{View, metadata};
 use crate::{Fault, store, version};
 
 /// The cost of reading a conversation's record, counted as messages.
@@ -80,60 +78,5 @@ impl View<'_> {
     /// Whether [`Command::IndexExpiry`] has something to do.
     pub(crate) fn has_unindexed_expiry(&self) -> Result<bool, Fault> {
         Ok(self.metadata_at(&keys::unindexed_expiry())?.is_some())
-    }
-
-    /// Scans the next stored segments. Returns the commands that remove what has expired by `now_ms`.
-    pub(crate) fn scan_for_expired(
-        &self,
-        search: &mut ExpirySearch,
-        now_ms: u64,
-    ) -> Result<Vec<Command>, Fault> {
-        let (first, end) = store::keys::table(store::keys::Table::Messages);
-        let start = search.next.take().unwrap_or(first);
-        let segments = self.cold().scan(&start, &end, EXPIRY_STEP_SEGMENTS)?;
-        search.ended = segments.len() < EXPIRY_STEP_SEGMENTS;
-        let mut found = Vec::new();
-        for (key, value) in segments {
-            let mut parts = store::keys::Parts::of(&key)?;
-            let id: ConversationId = parts.id()?;
-            let first = parts.last_number()?;
-            let mut messages = records::messages(first, &value)?;
-            lookup::overlay(self.cold(), &id, first, &mut messages)?;
-            // A checkpoint under way may have a new conversation's messages already, and its record not yet.
-            let known = self.known(search, &id)?;
-            let mut filter = messages.iter().filter(|message| {
-                known.is_some_and(|(head, filter)| {
-                    message.seq >= head && filter.matches(message, now_ms)
-                })
-            });
-            if let Some(first) = filter.next().map(|message| message.seq) {
-                let last = filter.next_back().map_or(first, |message| message.seq);
-                let last = last.min(first + MAX_EXPIRED_PER_COMMAND - 1);
-                found.push(Command::Expire { conversation: id, first, last });
-            }
-            search.next = Some(store::keys::after(key));
-        }
-        Ok(found)
-    }
-
-    /// A conversation's first message and expiry criteria as of the latest checkpoint. An earlier reader may still see
-    /// what is being removed now.
-    fn known(
-        &self,
-        search: &mut ExpirySearch,
-        id: &ConversationId,
-    ) -> Result<Option<(u64, ExpiryFilter)>, Fault> {
-        if let Some((_, known)) = search.conversation.as_ref().filter(|(known, _)| known == id) {
-            return Ok(*known);
-        }
-        let record: Option<ConversationRecord> =
-            lookup::stored(self.cold(), "a conversation", &store::keys::conversation(id))?;
-        let only_own_ttl = self.in_hot(|hot| hot.state.since(version::RETENTION));
-        let known = record.map(|record| {
-            let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
-            (record.head(), ExpiryFilter { gone_to, lifetimes, only_own_ttl })
-        });
-        search.conversation = Some((id.clone(), known));
-        Ok(known)
     }
 }

@@ -2,7 +2,6 @@
 
 mod limits;
 pub(crate) mod keys;
-mod retention;
 pub(crate) mod traces;
 pub(crate) mod bots;
 pub(crate) mod names;

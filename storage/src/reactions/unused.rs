@@ -81,8 +81,6 @@ pub(crate) fn erase(
 pub struct UnusedReactionScan {
     /// The last key read of the messages, or then of the index.
     after: Vec<u8>,
-    /// Whether the index has every reaction that became unused since the scan began.
-    is_indexed: bool,
     has_ended: bool,
 }
 
@@ -92,8 +90,7 @@ impl UnusedReactionScan {
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.
     pub fn begin(store: &Store) -> Result<Self, Fault> {
-        let is_indexed = store.active_version() >= version::REACTION_ERASURE;
-        store.checkpoint().map(|_| Self { after: Vec::new(), is_indexed, has_ended: false })
+        store.checkpoint().map(|_| Self { after: Vec::new(), has_ended: false })
     }
 
     /// Whether it has found everything.
@@ -126,7 +123,7 @@ impl View<'_> {
             }
             if is_last {
                 scan.after = completion();
-                completes_index = scan.is_indexed;
+                completes_index = true;
             }
         } else {
             let after = scan.after.clone().max(completion());

@@ -9,12 +9,12 @@ use super::ExpirySearch;
 use super::limits::{EXPIRED_KEPT_MS, RELEASE_STEP};
 use super::policy::{Backlogs, DeletionPolicy, Reasons};
 use super::retained::Retained as _;
+use crate::Fault;
 use crate::engine::{Compacted, Goal};
 use crate::files::FileSearch;
 use crate::model::{ConversationId, SettingId};
 use crate::store::lookup::Lookup;
 use crate::store::{MetadataKey, Store, View};
-use crate::{Fault, version};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The deadline unless one is set, in milliseconds (30 days).
@@ -157,7 +157,7 @@ impl View<'_> {
     }
 
     fn unfinished_deletions(&self, cutoff_ms: u64) -> Result<Option<Obstacle>, Fault> {
-        if !self.in_hot(|hot| hot.state.since(version::ERASURE)) || self.has_unindexed_expiry()? {
+        if self.has_unindexed_expiry()? {
             return Ok(Some(Obstacle::Upgrade));
         }
         let mut is_done = self.being_deleted(1)?.is_empty()

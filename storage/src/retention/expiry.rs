@@ -55,11 +55,7 @@ impl ExpiryFilter {
 pub struct ExpirySearch {
     /// The last key of the index that was read.
     after: Vec<u8>,
-    /// Before [`version::EXPIRY_INDEX`]: the next key of the scan.
-    pub(crate) next: Option<Vec<u8>>,
-    /// The conversation that the scan read last: its first message, and its expiry filter.
-    pub(crate) conversation: Option<(ConversationId, Option<(u64, ExpiryFilter)>)>,
-    pub(crate) ended: bool,
+    ended: bool,
 }
 
 impl ExpirySearch {
@@ -162,9 +158,6 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn expired(&self, search: &mut ExpirySearch, now_ms: u64) -> Result<Vec<Command>, Fault> {
-        if !self.in_hot(|hot| hot.state.since(version::EXPIRY_INDEX)) {
-            return self.scan_for_expired(search, now_ms);
-        }
         let (mut due, mut count) = (BTreeMap::<ConversationId, Vec<u64>>::new(), 0);
         // Usually nothing is due, and one entry shows that.
         'index: for limit in [1, STEP_COMMANDS - 1] {

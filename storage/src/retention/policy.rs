@@ -4,6 +4,9 @@
 //! account.
 
 use std::collections::HashMap;
+use std::sync::Arc;
+
+use quick_cache::unsync::Cache;
 
 use super::ages;
 use super::eviction_plan::Evictions as _;
@@ -51,8 +54,14 @@ struct Backlog {
 }
 
 /// Cached backlogs. They may be stale, so they only indicate where a fresh read is worthwhile.
-#[derive(Debug, Default)]
-pub(crate) struct Backlogs(HashMap<UserId, Backlog>);
+#[derive(Debug)]
+pub(crate) struct Backlogs(Cache<UserId, Arc<Backlog>>);
+
+impl Default for Backlogs {
+    fn default() -> Self {
+        Self(Cache::new(MAX_CACHED))
+    }
+}
 
 /// Decides what may be deleted at one time.
 pub(crate) struct DeletionPolicy<'a, L> {
@@ -157,21 +166,16 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
             members.keys().map(|user| (user, items_per_member)).chain([(&feed, TRIM_STEP)]);
         let mut rest_from_ms: Option<u64> = None;
         for (owner, inspected) in queues {
-            let fresh;
             let backlog = match &mut cache {
-                Some(Backlogs(cached)) => {
-                    if !cached.contains_key(owner) {
-                        if cached.len() >= MAX_CACHED {
-                            cached.clear();
-                        }
-                        cached.insert(owner.clone(), self.backlog(owner, TRIM_STEP)?);
+                Some(Backlogs(cached)) => match cached.get(owner).cloned() {
+                    Some(known) => known,
+                    None => {
+                        let backlog = Arc::new(self.backlog(owner, TRIM_STEP)?);
+                        cached.insert(owner.clone(), backlog.clone());
+                        backlog
                     }
-                    &cached[owner]
-                }
-                None => {
-                    fresh = self.backlog(owner, inspected)?;
-                    &fresh
-                }
+                },
+                None => Arc::new(self.backlog(owner, inspected)?),
             };
             last = backlog.first.get(id).map_or(last, |first| last.min(first - 1));
             if last <= gone_to {

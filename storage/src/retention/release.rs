@@ -283,11 +283,7 @@ impl View<'_> {
                         && self.has_purgeable_data(&id, &record, to)?
                 {
                     let steps = (to + 1 - record.head()).div_ceil(RELEASED_PER_COMMAND);
-                    let conversation = id.clone();
-                    let release = match state.since(version::EVICTION) {
-                        true => Command::ReleaseDue { conversation, to },
-                        false => Command::Release { conversation, to },
-                    };
+                    let release = Command::ReleaseDue { conversation: id.clone(), to };
                     commands.extend((0..steps).map(|_| release.clone()).take(MAX_TRIMS));
                     // The next step goes on with it, as long as the commands take effect.
                     let position = (id.clone(), record.head());

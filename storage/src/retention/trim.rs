@@ -12,7 +12,7 @@ use crate::queues::item::SpanContent;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, View, metadata};
-use crate::{Fault, store, streams, version};
+use crate::{Fault, store, streams};
 
 /// Consecutive items scanned for a message before the search switches to sampling.
 const SCANNED_ITEMS: u64 = 2 * TRIM_STEP;
@@ -120,11 +120,7 @@ impl View<'_> {
                     search.ended = false;
                     return Ok(commands);
                 }
-                let user = user.clone();
-                commands.push(match state.since(version::EVICTION) {
-                    true => Command::TrimDue { user, head },
-                    false => Command::Trim { user, head },
-                });
+                commands.push(Command::TrimDue { user: user.clone(), head });
             }
             search.after = Some(user);
             if self.is_step_over(&commands) {

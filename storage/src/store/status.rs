@@ -19,6 +19,11 @@ impl Store {
         self.hot.read().state.rules.version.max(FIRST_VERSION)
     }
 
+    /// Whether the active version is too old to serve clients: see [`version::FLOOR`].
+    pub fn is_below_floor(&self) -> bool {
+        self.active_version() < version::FLOOR
+    }
+
     /// Whether a full disk is the [fault](Self::fault) that stopped the store.
     pub fn ran_out_of_space(&self) -> bool {
         self.health.diagnosis() == Some(Diagnosis::FullDisk)

@@ -11,7 +11,7 @@ use crate::planted::Bug;
 use crate::retention::TRIM_STEP_USERS;
 use crate::store::View;
 use crate::store::lookup::Lookup;
-use crate::{Fault, members, planted, store, version};
+use crate::{Fault, members, planted, store};
 
 /// The progress of a scan of large conversations.
 #[derive(Debug, Default)]
@@ -71,10 +71,6 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn stream_upkeep(&self, search: &mut StreamSearch) -> Result<Vec<Command>, Fault> {
         let mut found = Vec::new();
-        if !self.in_hot(|hot| hot.state.since(version::STREAMS)) {
-            search.ended = true;
-            return Ok(found);
-        }
         // Only a large conversation has a record for each member: one of these names it.
         let (all_members, _) = members::keys::members_of_all();
         for _ in 0..TRIM_STEP_USERS {

@@ -3,13 +3,13 @@
 use super::keys;
 use super::limits::ERASE_WORK;
 use super::model::{Deletion, Erasing};
+use crate::Fault;
 use crate::command::Command;
 use crate::limits::MAX_TRIMS;
 use crate::model::UserId;
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata;
 use crate::store::{View, metadata};
-use crate::{Fault, version};
 
 /// Reads deletions, for handlers and queries.
 pub(crate) trait DeletionLookup: Metadata {
@@ -55,10 +55,6 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn erasures(&self) -> Result<Vec<Command>, Fault> {
         let users = self.being_deleted(MAX_TRIMS)?;
-        if !self.in_hot(|hot| hot.state.since(version::FULL_DELETION)) {
-            let steps = users.iter().cycle().take(MAX_TRIMS);
-            return Ok(steps.map(|user| Command::Erase { user: user.clone() }).collect());
-        }
         let may_end = self.has_all_traces()?;
         let mut commands = Vec::with_capacity(users.len());
         for user in users {

@@ -46,11 +46,10 @@ fn set_webhook(name: &str, bot_user: Option<&str>, paused: bool, after: Option<u
     Command::SetWebhook { id: name.parse().unwrap(), settings, after }
 }
 
-/// Proposes commands as the leader does: it reports its clock, and checks again what `apply` will not check.
+/// Proposes commands as the leader does: it reports its clock first.
 pub(crate) fn propose(node: &mut Node, now_ms: u64, commands: Vec<Command>) {
     node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     for command in commands {
-        let command = node.store.view(|view| view.rechecked(command, now_ms)).unwrap();
         assert_eq!(node.run_at(now_ms, command), Ok(Reply::Done));
     }
 }

@@ -7,20 +7,20 @@ use tokio::time::{Instant, timeout};
 
 use super::{OpenConnection, Transport};
 use crate::transport::greeting::ask;
-use crate::wire::{Answer, Call, Report, peer_version};
+use crate::wire::{Answer, Call, Report};
 
 /// How long a probe waits for a connection, which takes three round trips, and then for its answer.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Transport {
-    /// The round trip to a peer, and its report unless it runs an earlier release; `None` if it does not answer.
+    /// The round trip to a peer, and its report; `None` if it does not answer.
     ///
     /// If the timers are too short, the usual connection is never made or soon dropped. The probe then makes its own.
     pub(crate) async fn probe(
         &self,
         target: NodeId,
         node: Option<&MemberNode>,
-    ) -> Option<(Duration, Option<Report>)> {
+    ) -> Option<(Duration, Report)> {
         if let Some(live) = self.peer(target).short.live()
             && let Some(answered) = self.timed(&live).await
         {
@@ -34,13 +34,10 @@ impl Transport {
         answered
     }
 
-    async fn timed(&self, live: &OpenConnection) -> Option<(Duration, Option<Report>)> {
-        let is_current = live.connection.version() >= peer_version::LATENCY_REPORTS;
-        let call = if is_current { Call::Latency } else { Call::Hello(self.own_hello()) };
+    async fn timed(&self, live: &OpenConnection) -> Option<(Duration, Report)> {
         let started = Instant::now();
-        match timeout(PROBE_TIMEOUT, ask(&*live.connection, &call)).await.ok()?.ok()? {
-            Answer::Latency(report) => Some((started.elapsed(), Some(report))),
-            Answer::Hello(_) => Some((started.elapsed(), None)),
+        match timeout(PROBE_TIMEOUT, ask(&*live.connection, &Call::Latency)).await.ok()?.ok()? {
+            Answer::Latency(report) => Some((started.elapsed(), report)),
             _ => None,
         }
     }

@@ -81,7 +81,7 @@ pub(super) async fn run(
             member.read().await;
             continue;
         }
-        if shared.cluster.has_all_features() && member.session.rng.random_bool(0.1) {
+        if member.session.rng.random_bool(0.1) {
             let query = member.query();
             // The result is recorded in the history.
             let _ = member.session.call(query).await;

@@ -99,14 +99,6 @@ impl Shared {
         !*self.stop.borrow()
     }
 
-    /// Waits until every node has all features. Returns whether the workload is still running.
-    async fn await_features(&self) -> bool {
-        while self.is_running() && !self.cluster.has_all_features() {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        self.is_running()
-    }
-
     /// Creates a user unknown to the members, whose queue is included in the final read.
     async fn extra_user(&self, name: &str) -> anyhow::Result<User> {
         let user = user(&self.cluster, name).await?;

@@ -125,7 +125,7 @@ async fn pause(shared: &Shared, time: Duration) -> bool {
     while shared.is_running() && Instant::now() < until {
         sleep(POLL).await;
     }
-    shared.await_features().await
+    shared.is_running()
 }
 
 /// Makes a request at any node until it is carried out or refused, and records each attempt.
@@ -164,9 +164,6 @@ async fn issue(
 /// guests in direct conversations.
 pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<Vec<String>> {
     let mut successors = Vec::new();
-    if !shared.cluster.has_all_features() {
-        return Ok(successors);
-    }
     for user in LIMITED_USERS {
         let path = format!("/v1/users/{user}/queue");
         poll_until(shared, Method::DELETE, &path, |_| true).await?;

@@ -27,9 +27,6 @@ const RETRY_FOR: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
 
 pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
-    if !shared.await_features().await {
-        return;
-    }
     let users = (shared.extra_user(SENDER).await, shared.extra_user(READER).await);
     // Without them, the report lists these operations as not tried.
     let (Ok(sender), Ok(reader)) = users else { return };

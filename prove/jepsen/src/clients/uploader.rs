@@ -48,9 +48,6 @@ fn header(answer: &Response, name: &str) -> Option<String> {
 pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     while shared.is_running() {
         sleep(PAUSE).await;
-        if !shared.cluster.has_all_features() {
-            continue;
-        }
         upload(&shared, &mut rng).await;
         {
             let uploads = &mut *shared.uploads.lock();

@@ -1,6 +1,6 @@
 //! Demotes voters to non-voting replicas at the start, and swaps their roles under load.
 
-use anyhow::{bail, ensure};
+use anyhow::bail;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use reqwest::Method;
@@ -12,10 +12,6 @@ use super::{Cluster, POLL, TIMEOUT};
 impl Cluster {
     /// Makes the last `count` nodes replicas.
     pub(crate) async fn demote_last(&self, count: u64) -> anyhow::Result<()> {
-        ensure!(
-            count == 0 || self.has_all_features(),
-            "--replicas needs release 40f098e or newer as --before"
-        );
         for node in self.numbers().into_iter().rev().take(count as usize) {
             self.change_role(node, "demote").await?;
         }

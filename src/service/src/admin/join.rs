@@ -88,10 +88,7 @@ async fn certify(
         }
         old => replica || old.is_some_and(|(_, member)| member.replica),
     };
-    service
-        .cluster
-        .check_join(replica, replaces)
-        .map_err(|why| super::nodes::change_error(&why))?;
+    service.cluster.check_join(replaces).map_err(|why| super::nodes::change_error(&why))?;
     let mut peers: BTreeMap<NodeId, String> =
         members.into_iter().map(|(id, node)| (id, node.peer_addr)).gather();
     if let Some((id, address)) =

@@ -8,11 +8,9 @@ use roost_cluster::{MAX_NODES, NodeChange, NodeChangeError, NodeChanged, NodeId}
 use roost_config::host_of;
 use roost_config::limits::MAX_HOST_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::command::Rejection;
-use roost_storage::store::NEWEST_VERSION;
 
 use crate::backups::recovery::restoring_node;
-use crate::errors::{bad_request, error, submit_error};
+use crate::errors::{bad_request, error};
 use crate::{Admin, Service, signers};
 
 impl Service {
@@ -108,10 +106,6 @@ pub(crate) async fn remove(
         return Ok(kids);
     }
     service.read_barrier().await?;
-    if service.cluster.store().settings_version().is_none() {
-        // Older nodes do not say which keys they share.
-        return Err(submit_error(&Rejection::NotYet(NEWEST_VERSION).into()));
-    }
     // A node that has removed itself can write nothing more. A repeated request may find only the keys left to do.
     let is_self = node == service.cluster.node_id();
     let has_left = service.cluster.store().retired_nodes().contains(&node)

@@ -13,7 +13,6 @@ use roost_storage::command::Command;
 use roost_storage::files::bucket::Stage;
 use roost_storage::files::{FileCommand, LOG_HOLD, Part};
 use roost_storage::parts::PartName;
-use roost_storage::version;
 
 use super::backlog::Lane;
 use crate::errors::{bad_request, error, submit_error};
@@ -83,16 +82,10 @@ pub(super) fn found(read: Result<Bytes, FileError>) -> Result<Fetched, ErrorBody
     }
 }
 
-/// Commits a hold and applies it here. Until all nodes are upgraded there are none.
+/// Commits a hold and applies it here.
 async fn commit(service: &Service, hold: FileCommand) -> Result<(), ErrorBody> {
-    if service.cluster.store().active_version() >= version::FILE_LIFECYCLE {
-        let done = service.propose(Command::File(hold), service.deadline()).await;
-        service
-            .reads
-            .wait(done.map_err(|why| submit_error(&why))?.index, service.deadline())
-            .await?;
-    }
-    Ok(())
+    let done = service.propose(Command::File(hold), service.deadline()).await;
+    service.reads.wait(done.map_err(|why| submit_error(&why))?.index, service.deadline()).await
 }
 
 /// Sets or ends the hold of a running backup. A cluster without files needs none.

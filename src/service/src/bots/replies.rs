@@ -6,9 +6,7 @@
 use std::collections::BTreeMap;
 
 use roost_protocol::{DecodeError, Encoding, Request, SendMessage};
-use roost_storage::bots::{FullAnswer, MAX_ANSWERS};
-use roost_storage::files::Files;
-use roost_storage::version;
+use roost_storage::bots::MAX_ANSWERS;
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::messages::send::validate;
@@ -44,15 +42,6 @@ pub(crate) fn read(answer: &[u8], client_id: impl Fn(usize) -> String) -> Parsed
         parsed.invalid.push(format!("only {MAX_ANSWERS} of {count} replies to one call are sent"));
     }
     parsed
-}
-
-/// The state machine version that a reply needs. Older ones send a reply without its optional fields.
-pub(crate) fn required_version(reply: &FullAnswer) -> u32 {
-    match &reply.extras {
-        extras if extras.is_extended() => version::THREADS,
-        extras if extras.files != Files::None => version::FILES,
-        _ => version::INITIAL,
-    }
 }
 
 /// The elements of an answer's `replies`.

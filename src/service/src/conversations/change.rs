@@ -41,9 +41,7 @@ impl Write for CreateConversation {
         let retention = retention(self.retention.unwrap_or_default())?;
         let (name, client_id) = (self.name.clone().map(String::from), client_id(&self.client_id)?);
         let governance = governance(self.terms, self.label.as_deref(), &self.labels)?;
-        let is_governed = governance != Governance::default();
-        // Without details, it is the command that all releases know.
-        if details == Details::default() && !is_governed {
+        if details == Details::default() && governance == Governance::default() {
             return Ok(Command::CreateConversation {
                 owner,
                 kind,
@@ -65,10 +63,7 @@ impl Write for CreateConversation {
             by_back_end: by.is_privileged,
             details,
         });
-        Ok(match is_governed {
-            true => Command::CreateGoverned { creation, governance: Box::new(governance) },
-            false => Command::Create(creation),
-        })
+        Ok(Command::CreateGoverned { creation, governance: Box::new(governance) })
     }
 }
 
@@ -96,9 +91,6 @@ impl Write for ChangeConversation {
         let (actor, conversation) = (by.actor(), conversation_id(&self.conversation)?);
         let update = ConversationUpdate { name, picture, data, terms: terms(self.terms) };
         let governance = governance(self.terms, self.label.as_deref(), &self.labels)?;
-        if governance == Governance::default() {
-            return Ok(Command::Describe { actor, conversation, version, wanted: update });
-        }
         let (update, governance) = (Box::new(update), Box::new(governance));
         Ok(Command::Govern { actor, conversation, version, update, governance })
     }

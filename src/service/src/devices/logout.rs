@@ -80,11 +80,9 @@ impl Service {
             return already_removed();
         }
         self.clear_superseded_push_tokens(&user, &device).await?;
-        let mut command = Command::RemoveDevice { user: user.clone(), device: device.clone() };
-        if self.version() >= version::CHECKED_REMOVALS {
-            let preconditions = vec![Ground::Registered(device, at_ms)];
-            command = command.only_if(Condition::Grounds { user, grounds: preconditions });
-        }
+        let command = Command::RemoveDevice { user: user.clone(), device: device.clone() };
+        let grounds = vec![Ground::Registered(device, at_ms)];
+        let command = command.only_if(Condition::Grounds { user, grounds });
         match self.submit(command, self.deadline()).await {
             Ok(committed) => Ok(Deleted { deleted: true, applied: committed.index }),
             Err(SubmitError::Rejected(Rejection::Changed | Rejection::NotFound(_))) => {

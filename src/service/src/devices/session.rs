@@ -9,7 +9,6 @@ use roost_protocol::{CloseCode, ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Reply};
 use roost_storage::devices::{DEVICE_USE_MS, DeviceKind};
 use roost_storage::model::{DeviceId, UserId};
-use roost_storage::version;
 use tokio::sync::RwLock;
 use tokio::time::Instant;
 
@@ -59,11 +58,9 @@ impl DeviceSession {
         deadline: Instant,
     ) -> Result<(), ErrorBody> {
         let existing = service.reads.device(&self.user, &self.device)?;
-        // The first state machine version does not record use.
-        let records_use = !is_background && service.version() >= version::DEVICE_REPLACEMENT;
         let stale_before_ms = service.cluster.unix_ms().saturating_sub(DEVICE_USE_MS);
         if existing.is_some_and(|record| {
-            record.kind == self.kind && (!records_use || record.used_at_ms > stale_before_ms)
+            record.kind == self.kind && (is_background || record.used_at_ms > stale_before_ms)
         }) {
             return Ok(());
         }

@@ -9,7 +9,6 @@ use roost_cluster::{FileError, share_after};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 use roost_storage::files::bucket::{BucketCommand, BucketState, Destination, ObjectName, Stage};
-use roost_storage::version;
 
 use super::file_error;
 use crate::errors::{bad_request, error};
@@ -108,7 +107,6 @@ impl Service {
         change: FileStoreChange,
     ) -> Result<FileStore, ErrorBody> {
         let state = self.bucket().await?;
-        self.require_version(version::FILE_BUCKETS)?;
         let previous = self.reads.view(|view| view.relocation()).await?.map(|it| it.from);
         let is_settled = previous.is_none();
         let (to, mut version) = (destination(&state, &change, previous)?, state.version);
@@ -131,7 +129,6 @@ impl Service {
             _ => {}
         }
         if let Some(to) = new_bucket.filter(|_| has_objects(&state)) {
-            self.require_version(version::RELOCATIONS)?;
             // Otherwise the operator would be told to delete the old folder, which is the only one.
             let is_renamed = match &state.destination {
                 Some(old) if is_settled => self.cluster.is_same_folder(&to, old).await,

@@ -16,7 +16,6 @@ use roost_storage::files::{
 };
 use roost_storage::messages::MAX_CONTENT_TYPE_BYTES;
 use roost_storage::model::UserId;
-use roost_storage::version;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::slots::Slot;
@@ -351,15 +350,11 @@ impl Service {
                 return Err(file_error(&why.into()));
             }
         }
-        let has_attempts = self.cluster.store().active_version() >= version::FILE_LIFECYCLE;
-        let attempt = (has_attempts && !upload.is_resumable).then(|| self.cluster.new_attempt());
+        let attempt = (!upload.is_resumable).then(|| self.cluster.new_attempt());
         let (owner, upload) = (owner.clone(), Box::new(upload));
         let metadata =
             if metadata.len() <= MAX_UPLOAD_METADATA_BYTES { metadata } else { "" }.into();
-        let command = match has_attempts {
-            true => Command::File(FileCommand::Begin { owner, upload, quota, attempt, metadata }),
-            false => Command::BeginFile { owner, upload, quota },
-        };
+        let command = Command::File(FileCommand::Begin { owner, upload, quota, attempt, metadata });
         // Whether or not it was committed, asking again is safe: an upload that nobody continues expires.
         let committed = self.commit(command).await.map_err(|why| match why.code {
             ErrorCode::DeadlineExceeded => file_error(&FileError::NoMajority),

@@ -86,7 +86,6 @@ impl Service {
         let revocations = &self.settings.get().revocations;
         let issuers: Vec<_> =
             by.issuers().iter().map(|issuer| revocations.earliest(issuer)).collect();
-        let has_provenance = self.version() >= version::ISSUERS;
         // Retiring one of the cluster's keys replaces the key of all URLs. Earlier nodes refuse a URL that names others.
         let mut keys = self.auth.verifier.foreign_keys_of(by);
         keys.retain(|_| self.version() >= version::SAFE_DEFAULTS);
@@ -96,11 +95,8 @@ impl Service {
             let grant = Grant { download_request, token: token.clone(), until_ms };
             let is_admin = by.rights == Rights::Admin;
             let provenance = Provenance { is_admin, issuers: issuers.clone(), reader_from_ms };
-            let grant = match (has_provenance, keys.is_empty()) {
-                (true, false) => key.sign(&((grant, provenance), &keys)),
-                (true, true) => key.sign(&(grant, provenance)),
-                (false, _) => key.sign(&grant),
-            };
+            let grant = (grant, provenance);
+            let grant = if keys.is_empty() { key.sign(&grant) } else { key.sign(&(grant, &keys)) };
             format!("/v1/files/{id}/signed?grant={grant}")
         };
         let urls = FileUrls {
@@ -134,9 +130,8 @@ impl Service {
         // First, since another node may have created the key a moment ago.
         self.read_barrier().await?;
         let key: SigningKey = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
-        let without_keys =
-            || key.verify(grant).or_else(|| Some((key.verify(grant)?, Provenance::default())));
-        let signed = key.verify(grant).or_else(|| Some((without_keys()?, Vec::<KeyHash>::new())));
+        let signed =
+            key.verify(grant).or_else(|| Some((key.verify(grant)?, Vec::<KeyHash>::new())));
         let ((grant, Provenance { is_admin, issuers, reader_from_ms }), keys) =
             signed.ok_or_else(invalid)?;
         let Grant {

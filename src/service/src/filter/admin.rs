@@ -3,14 +3,12 @@
 use roost_api::Removed;
 use roost_api::filter::{FilterSet, FilterStatus, NewFilter, Otherwise};
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::command::Rejection;
-use roost_storage::version;
 
 use super::Settings;
-use crate::errors::{bad_request, error, submit_error};
+use crate::errors::{bad_request, error};
 use crate::limits::MAX_FILTER_TIMEOUT_MS;
+use crate::settings::active;
 use crate::settings::change::change;
-use crate::settings::{active, long_text};
 use crate::webhooks::admin::{rotate, validate_url};
 use crate::webhooks::delivery::new_secret;
 use crate::{Admin, Service};
@@ -40,13 +38,6 @@ impl Service {
     pub async fn set_filter(&self, _: &Admin, request: NewFilter) -> Result<FilterSet, ErrorBody> {
         let NewFilter { url, timeout_ms, otherwise, back_ends: backends, kinds } = request;
         validate_url(self, &url)?;
-        if !long_text::is_plain(&url) {
-            // An older node could not read the setting, and would let every message pass.
-            self.read_barrier().await?;
-            if self.version() < version::PERMISSIONS {
-                return Err(submit_error(&Rejection::NotYet(7).into()));
-            }
-        }
         let timeout_ms = timeout_ms.unwrap_or(DEFAULT_TIMEOUT_MS);
         if !(1..=MAX_FILTER_TIMEOUT_MS).contains(&timeout_ms) {
             return Err(bad_request(format!(

@@ -97,11 +97,7 @@ pub(super) fn source(it: &ImportSource) -> Result<Source, ErrorBody> {
 
 /// Converts one part of a conversation into import commands. `has_details` says whether the active
 /// state machine version supports `Details`. If not, a step that needs them is rejected.
-pub(super) fn part(
-    source: &Source,
-    mut part: ImportPart,
-    has_details: bool,
-) -> Result<Vec<Import>, ErrorBody> {
+pub(super) fn part(source: &Source, mut part: ImportPart) -> Result<Vec<Import>, ErrorBody> {
     let mut at = Position::new(part.after, field("after_hash", hash(&part.after_hash))?);
     let expected =
         field("restrictions_hash", part.restrictions_hash.as_deref().map(hash).transpose())?;
@@ -115,7 +111,7 @@ pub(super) fn part(
     let outline = field("outline", hash(&part.outline))?;
     let governance = governance_of(&part)?;
     let mut push_step = |at, step, mut details: Details| {
-        let (source, is_plain) = (source.clone(), !has_details && details == Details::default());
+        let source = source.clone();
         details.outline = outline;
         steps.push(
             if governance != Governance::default() && !matches!(step, Step::Messages { .. }) {
@@ -126,8 +122,6 @@ pub(super) fn part(
                     details,
                     governance: governance.clone(),
                 }
-            } else if is_plain {
-                Import::Continue { source, at, step }
             } else {
                 Import::ContinueWith { source, at, step, details }
             },

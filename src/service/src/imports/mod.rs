@@ -15,13 +15,13 @@ use roost_api::imports::{
 };
 use roost_cluster::SubmitError;
 use roost_protocol::{ErrorBody, Relations, RelationsPage, build};
+use roost_storage::Fault;
 use roost_storage::command::{Command, Rejection};
 use roost_storage::imports::{Import, Source, Stage};
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::messages::HistoryRange;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{MetadataKey, View};
-use roost_storage::{Fault, version};
 use tokio::time::Instant;
 
 use crate::conversations::conversation_kind_out;
@@ -61,11 +61,7 @@ impl Service {
         }
         for part in conversations {
             let source = encode::source(&part.source)?;
-            steps.extend(encode::part(
-                &source,
-                part,
-                self.version() >= version::IMPORT_CORRECTIONS,
-            )?);
+            steps.extend(encode::part(&source, part)?);
             sources.push(source);
         }
         let mut started = Vec::new();
@@ -145,9 +141,6 @@ impl Service {
         let sources =
             lookup.conversations.iter().map(encode::source).collect::<Result<Vec<_>, _>>()?;
         self.read_barrier().await?;
-        if !sources.is_empty() {
-            self.require_version(version::IMPORTS)?;
-        }
         let quota = self.options.file_quota_bytes;
         let found = self.reads.view(move |view| {
             let users = users.iter().map(|user| user_facts(view, user, quota));

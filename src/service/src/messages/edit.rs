@@ -8,7 +8,6 @@ use roost_storage::command::{Actor, Command};
 use roost_storage::messages::{
     Amendment, HistoryRange, PostRequest, Revision, StreamingEnd, VersionedEdit,
 };
-use roost_storage::version;
 use serde_json::{Value, json};
 
 use super::{body_field, message_body};
@@ -28,9 +27,7 @@ impl Write for Edit {
         if self.follows.is_some() && self.version.is_none() {
             return Err(bad_request("`follows` needs `version`"));
         }
-        // Until all nodes are upgraded, a device's condition is ignored, as older nodes do: its outbox must not stall.
-        let is_ignored = by.is_device && by.version < version::MESSAGE_VERSIONS;
-        if !self.streaming && (self.version.is_none() || is_ignored) {
+        if !self.streaming && self.version.is_none() {
             return Ok(command);
         }
         let Some(end) = as_amendment(&command) else { return Ok(command) };
@@ -51,7 +48,7 @@ fn unconditional(edit: &Edit, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
     let (conversation, seq) = (conversation_id(&edit.conversation)?, edit.seq);
     let (client_id, attempt) = (client_id(&edit.client_id)?, by.attempt);
     let is_plain = edit.data.is_none() && !edit.interrupted && !edit.is_final;
-    // Use the oldest command format that can express the edit.
+    // Use the shortest command that can express the edit.
     let command = |asked, body| match (by.actor(), body, asked) {
         (Actor::User(user), Some(body), None) if is_plain => {
             let revision = Revision::Edit { body };
@@ -77,11 +74,7 @@ fn unconditional(edit: &Edit, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
                 interrupts: edit.interrupted,
             });
             end.is_final = edit.is_final;
-            if end.is_final {
-                Command::EndStreaming(Box::new(end))
-            } else {
-                Command::Amend(Box::new(end.edit))
-            }
+            Command::EndStreaming(Box::new(end))
         }
     };
     // The filter cannot rewrite a body that it was not shown.
@@ -111,14 +104,13 @@ impl Content for Edit {
 impl Write for Recall {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         // The member in whose name a backend recalls may have cleared the message, or have joined after it.
-        let takes_down = by.is_privileged && by.version >= version::PERMISSIONS;
         Ok(Command::Revise {
             user: by.user.clone(),
             conversation: conversation_id(&self.conversation)?,
             seq: self.seq,
             client_id: client_id(&self.client_id)?,
             attempt: by.attempt,
-            revision: if takes_down { Revision::TakeDown } else { Revision::Recall },
+            revision: if by.is_privileged { Revision::TakeDown } else { Revision::Recall },
         })
     }
 }

@@ -69,8 +69,7 @@ impl Write for SendMessage {
         let Answer { mut target, client_id, body, content_type, ttl_ms } = answer;
         let (user, attempt) = (by.user.clone(), by.attempt);
         // Until all nodes are upgraded, only this command leaves earlier messages unread.
-        let keeps_unread = self.keep_unread
-            && (version::THREAD_REPLIES..version::SAFE_DEFAULTS).contains(&by.version);
+        let keeps_unread = self.keep_unread && by.version < version::SAFE_DEFAULTS;
         if by.rewrite.is_none() && !keeps_unread && extras == Extras::default() {
             return Ok(Command::Send {
                 sender: user,
@@ -82,8 +81,7 @@ impl Write for SendMessage {
                 ttl_ms,
             });
         }
-        // Until all nodes are upgraded, the sender of a system message must be a member.
-        if self.system && by.version >= version::THREADS {
+        if self.system {
             target = roost_storage::messages::Target::Announcement(target.conversation(&user));
         }
         let post = |asked, body, content_type| {

@@ -45,7 +45,6 @@ impl Service {
             }
         }
         self.read_barrier().await?;
-        self.require_version(senders::REQUIRED_VERSION)?;
         change_webhook(self, &id, |existing| {
             if existing.is_some_and(|existing| !is_sender(&existing)) {
                 return Err(bad_request(format!(

@@ -13,7 +13,6 @@ use futures_util::future::join_all;
 use roost_cluster::MAX_USERS_PER_CALL;
 use roost_protocol::ErrorBody;
 use roost_storage::model::UserId;
-use roost_storage::version;
 use tokio::time::Instant;
 
 use super::push::Notice;
@@ -135,7 +134,7 @@ impl Grace {
 
 /// Those of these users who have, or just had, a foreground connection at any node, or for whom that is unknown.
 async fn present(service: &Service, users: BTreeSet<UserId>) -> BTreeSet<UserId> {
-    if users.is_empty() || service.version() < version::FOREGROUND {
+    if users.is_empty() {
         return users;
     }
     let cluster = &service.cluster;

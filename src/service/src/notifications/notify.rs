@@ -114,7 +114,7 @@ impl Reading {
         // After a restart, clients need time to reconnect and acknowledge.
         sleep(RECONNECT_GRACE.saturating_sub(service.began.elapsed())).await;
         let policies = &active::load(service)?.policies;
-        let style = Style::new(&to.settings.kinds, policies, to.supports_bot_replies());
+        let style = Style::new(&to.settings.kinds, policies);
         let scanner = || {
             let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
             Judge::new(service).map(|judge| Scanner { source, style, judge, sender: None, now_ms })
@@ -167,8 +167,7 @@ impl Reading {
             return Ok(());
         }
         let sent = async {
-            let has_badges = to.supports_bot_replies();
-            send(to, badges::attach_badges(to.service, to.id, notices, has_badges).await?).await
+            send(to, badges::attach_badges(to.service, to.id, notices, true).await?).await
         };
         sent.await.inspect_err(|_| {
             self.has_failed = true;
@@ -196,7 +195,7 @@ impl Reading {
         // The cursor can only move to the end of a call, so the first command records one.
         let [first, second] = [hook.next, done].map(|taken| {
             let command =
-                Command::Deliver { id: to.id.clone(), taken, next: done, answers: Vec::new() };
+                Command::DeliverFull { id: to.id.clone(), taken, next: done, answers: Vec::new() };
             to.service.forward(command, to.service.deadline(), true)
         });
         // After a failure, the next step finds out who leads.

@@ -97,9 +97,9 @@ pub(crate) struct Style {
 }
 
 impl Style {
-    pub(crate) fn new(kinds: &[String], policies: &Policies, has_badges: bool) -> Self {
+    pub(crate) fn new(kinds: &[String], policies: &Policies) -> Self {
         let [_, preview, context] = KINDS.map(|request| kinds.iter().any(|kind| kind == request));
-        Self::showing(preview, context, policies, has_badges)
+        Self::showing(preview, context, policies, true)
     }
 
     pub(crate) fn showing(

@@ -1,11 +1,10 @@
 //! Reading and changing the [policies](crate::policies), and users' own limits.
 
 use roost_api::Freshness;
-use roost_api::policies::{Blocks, Directory, Edits, GroupVisibility, Recipients, Whom};
+use roost_api::policies::{Blocks, Edits, Whom};
 use roost_api::usage::UserLimits;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
-use roost_storage::version;
 
 use super::metering::{limits_in, values};
 use super::{Policies, metadata_key, presets, stored, stored_in};
@@ -71,18 +70,6 @@ impl Service {
             request = request.with_current_defaults();
         }
         validate(&request)?;
-        // An older node would ignore these.
-        if request.profile_readers != Whom::Anyone
-            || request.group_visibility != GroupVisibility::Anyone
-            || request.contact_requests != Whom::Anyone
-            || request.recipients != Recipients::Anyone
-            || request.directory != Directory::BackEnd
-            || values(&mut limits_in(&request))[2..]
-                != values(&mut limits_in(&Policies::default()))[2..]
-        {
-            self.read_barrier().await?;
-            self.require_version(version::CONCEALMENT)?;
-        }
         change_metadata(self, metadata_key(), |old| {
             expected.check(&stored::decode(old))?;
             Ok::<_, ChangeError>((Some(stored::encode(&request)?), ()))

@@ -9,7 +9,6 @@ use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::UserId;
-use roost_storage::version;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -56,11 +55,9 @@ pub(crate) async fn run(service: &Service) {
             next_refresh = Instant::now() + refresh;
             users.extend(service.hub.foreground_users());
         }
-        if service.version() >= version::DIRECTORY {
-            for users in Vec::from_iter(users).chunks(MAX_MEMBERS_PER_COMMAND) {
-                // A later attempt would record a later time than they were seen at.
-                let _ = record(service, users.to_vec()).await;
-            }
+        for users in Vec::from_iter(users).chunks(MAX_MEMBERS_PER_COMMAND) {
+            // A later attempt would record a later time than they were seen at.
+            let _ = record(service, users.to_vec()).await;
         }
     }
 }

@@ -18,7 +18,6 @@ use roost_storage::bots::FullAnswer;
 use roost_storage::command::{Command, Condition, Ground, Rejection, Reply};
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::UserId;
-use roost_storage::version;
 use tokio::time::Instant;
 
 use self::check::{Basis, Check, Undecided};
@@ -204,7 +203,7 @@ impl Service {
             && filter::applicable(&cached, checks.filter, row.content).is_none();
         let is_optimistic =
             needs_no_check || is_admitted && matches!(request, Request::Send(_) | Request::Edit(_));
-        let basis = cached.version.filter(|_| is_optimistic).map(|it| Basis::of(self, checks, it));
+        let basis = cached.version.filter(|_| is_optimistic).map(|it| Basis::of(checks, it));
         let taken = metered.unwrap_or_default();
         let stage = match basis {
             Some(basis) if needs_no_check && turns.admits(basis.version()) => {
@@ -387,8 +386,7 @@ impl Service {
         }
         // The filter, or earlier writes, may have taken seconds.
         checks.device.map_or(Ok(()), |device| device.check(self))?;
-        let guarded_device = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
-        if let Some(device) = guarded_device {
+        if let Some(device) = checks.device {
             if preconditions.len() < MAX_MEMBERS_PER_COMMAND {
                 preconditions.push(Ground::IssuedAt(device.lease.issued_at_ms.unwrap_or(0)));
             }
@@ -405,7 +403,7 @@ impl Service {
         drop(turn);
         let result = outcome(permit, pending).await;
         drop(submitted);
-        if guarded_device.is_some() && is_stale(&result) {
+        if checks.device.is_some() && is_stale(&result) {
             return Err(check.stale_error().await.into());
         }
         if is_rewritten && result == Err(Rejection::ClientIdReused.into()) {
@@ -428,7 +426,6 @@ impl Service {
             user: &origin.user,
             device: origin.device.as_ref(),
             is_privileged,
-            is_device: origin.caller.checks().device.is_some(),
             attempt: origin.attempt,
             version: self.version(),
             rewrite,
@@ -438,8 +435,7 @@ impl Service {
             command.required_version() >= row.since,
             "a command is older than its operation"
         );
-        let is_marked = is_privileged && self.version() >= version::GOVERNANCE;
-        Ok(if is_marked { command.by_backend() } else { command })
+        Ok(if is_privileged { command.by_backend() } else { command })
     }
 
     /// Calls the filter if it applies to a write. Returns its rewrite, if any.

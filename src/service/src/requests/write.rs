@@ -28,7 +28,6 @@ pub(crate) struct Encoder<'a> {
     pub(crate) device: Option<&'a DeviceId>,
     /// Whether it has the backend's rights, and not only its user's.
     pub(crate) is_privileged: bool,
-    pub(crate) is_device: bool,
     pub(crate) attempt: Attempt,
     /// The active state machine version.
     pub(crate) version: u32,

@@ -6,7 +6,6 @@ use roost_cluster::ErasureWait;
 use roost_protocol::ErrorBody;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::retention::erasure::{MAX_DEADLINE_MS, MIN_DEADLINE_MS, Obstacle, Setting};
-use roost_storage::version;
 
 use crate::errors::bad_request;
 use crate::settings::change::change;
@@ -63,7 +62,6 @@ impl Service {
         update: &(dyn Fn(&mut Setting) + Sync),
     ) -> Result<(), ErrorBody> {
         change(self, Setting::key(), |setting: &mut Option<Setting>| {
-            self.require_version(version::ERASURE)?;
             update(setting.get_or_insert_default());
             Ok(())
         })

@@ -5,8 +5,6 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 use roost_storage::messages::MAX_TTL_MS;
 use roost_storage::retention::{Eviction, Oldest};
-use roost_storage::store::MetadataKey;
-use roost_storage::version;
 
 use crate::errors::{bad_request, error};
 use crate::{Admin, Service};
@@ -27,15 +25,8 @@ impl Service {
         by: &Admin,
         request: DiskChange,
     ) -> Result<DiskSettings, ErrorBody> {
-        let (known, _) = read(self).await?;
         let command = match (enabled(request)?, request.min_age_ms) {
             (None, None) => return Err(bad_request("specify `when_full`, `min_age_ms`, or both")),
-            // In the middle of an upgrade, only the older command is understood by all nodes.
-            // A `Note` command sets or removes the metadata record with the key `about`.
-            (Some(goes), None | Some(0)) if self.version() < version::EVICTION => Command::Note {
-                about: MetadataKey::Oldest,
-                value: Some(Oldest { goes, ..known }.note()),
-            },
             (enabled, min_age_ms) => Command::SetEviction { enabled, min_age_ms },
         };
         self.commit(command).await?;
@@ -90,6 +81,5 @@ pub(crate) fn eviction_blocked(why: roost_cluster::EvictionBlocked) -> EvictionB
         roost_cluster::EvictionBlocked::OtherFiles => EvictionBlocked::OtherFiles,
         roost_cluster::EvictionBlocked::TooFewMessages => EvictionBlocked::TooFewMessages,
         roost_cluster::EvictionBlocked::SpaceNotBack => EvictionBlocked::SpaceNotBack,
-        roost_cluster::EvictionBlocked::Upgrading => EvictionBlocked::Upgrading,
     }
 }

@@ -34,7 +34,7 @@ pub(crate) async fn update<R, E: From<ErrorBody>>(
         service.cluster.read_barrier(deadline).await.map_err(failed)?;
         let (write, output) = plan()?;
         let Some((command, condition)) = write else { return Ok(output) };
-        match service.propose(guarded(service, command.clone(), condition), deadline).await {
+        match service.propose(command.clone().only_if(condition), deadline).await {
             Ok(done) => {
                 // Token keys change here before the answer. If this fails, the change is committed all the same.
                 let _ = service.cluster.wait_applied(done.index, deadline).await;
@@ -51,14 +51,6 @@ pub(crate) async fn update<R, E: From<ErrorBody>>(
             }
             Err(why) => return Err(failed(why)),
         }
-    }
-}
-
-/// Makes a command conditional, unless some node's version does not support conditions.
-pub(crate) fn guarded(service: &Service, command: Command, condition: Condition) -> Command {
-    match service.cluster.store().settings_version() {
-        Some(_) => command.only_if(condition),
-        None => command,
     }
 }
 

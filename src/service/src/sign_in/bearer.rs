@@ -6,7 +6,6 @@ use roost_config::auth::{Credential, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
 use roost_storage::users::SignInChange;
-use roost_storage::version;
 use serde_json::Value;
 
 use super::accounts::{Claims, check_groups};
@@ -25,7 +24,7 @@ impl Service {
         let Some(issuer) = by.provider() else { return Ok(()) };
         check_admitted(self, issuer, token)?;
         // A backend or an administrator can act as anybody.
-        if by.rights > Rights::User || self.version() < version::SIGN_IN {
+        if by.rights > Rights::User {
             return Ok(());
         }
         // The second is for an account whose sign-in has given it another user, by `--user-claim`.

@@ -14,7 +14,6 @@ use roost_config::quote::excerpt;
 use roost_protocol::limits::MAX_NAME_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, UserId};
-use roost_storage::version;
 
 use super::record::{self, Open, Record};
 use super::session::{self, INVITED_SESSION_MS, Session};
@@ -183,7 +182,6 @@ impl Service {
     ) -> Result<(u64, String), ErrorBody> {
         let now_ms = self.unix_ms();
         let settings = settings::fresh(self).await?;
-        self.require_version(version::SIGN_IN)?;
         by.check_for_change(self)?;
         Ok((now_ms, settings.map_or(default_url, |it| it.settings.url)))
     }

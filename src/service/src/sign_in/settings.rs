@@ -10,7 +10,6 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::conversations::ConversationKind;
 use roost_storage::model::SettingId;
 use roost_storage::store::MetadataKey;
-use roost_storage::version;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -169,7 +168,6 @@ impl Service {
         settings.url = origin_of(&settings.url)?;
         check_count("join", settings.join.len(), MAX_JOINED_GROUPS)?;
         self.read_barrier().await?;
-        self.require_version(version::SIGN_IN)?;
         for key in &settings.join {
             check_text("join", Some(key), MAX_CONVERSATION_KEY_BYTES)?;
             let found = self.reads.read_inline(|view| {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use roost_cluster::TextRequest;
 use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::Fault;
 use roost_storage::store::View;
-use roost_storage::{Fault, version};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::texts::{Key, offset_in};
@@ -18,7 +18,7 @@ use crate::hub::registry::Hub;
 /// Retry delay for reaching the leader.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// Calls [`answer`] on the leader, or locally until all nodes are upgraded.
+/// Calls [`answer`] on the leader.
 pub(super) async fn ask(
     service: &Service,
     key: &Key,
@@ -27,7 +27,7 @@ pub(super) async fn ask(
 ) -> Result<Option<String>, ErrorBody> {
     let silent = || error(ErrorCode::DeadlineExceeded, "the leader does not respond");
     let asking = async {
-        while service.version() >= version::STOPS && !service.leads() {
+        while !service.leads() {
             match service.cluster.ask_text(key.clone(), request.clone()).await {
                 Ok(text) => return Ok(text),
                 // The piece may have been added, so no later refusal would be true.
@@ -43,7 +43,7 @@ pub(super) async fn ask(
 
 /// Records a new term. Returns the cluster's time at which the present one was first noted here.
 pub(super) fn record_term(service: &Service) -> u64 {
-    if !service.cluster.knows_time() {
+    if !service.cluster.has_started() {
         return u64::MAX;
     }
     let (term, mut last_term) = (service.cluster.status().term, service.hub.live.term.lock());

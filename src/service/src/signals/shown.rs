@@ -8,7 +8,6 @@ use roost_protocol::ErrorBody;
 use roost_protocol::limits::MAX_STREAMING_MS;
 use roost_storage::command::{Actor, Command};
 use roost_storage::messages::{Amendment, Message, PostRequest, Progress, Revision, StreamingEnd};
-use roost_storage::version;
 use tokio::time::Instant;
 
 use super::texts::Key;
@@ -45,7 +44,6 @@ pub(crate) fn as_amendment(command: &Command) -> Option<StreamingEnd> {
             data: None,
             interrupts: false,
         }),
-        Command::Amend(edit) => StreamingEnd::new((**edit).clone()),
         Command::EndStreaming(end) => (**end).clone(),
         Command::EditVersion(edit) if !edit.restarts => edit.end.clone(),
         _ => return None,
@@ -60,15 +58,14 @@ fn as_streaming_end(command: &Command) -> Option<StreamingEnd> {
 /// Whether a command has to be [completed](complete).
 pub(crate) fn is_needed(service: &Service, command: &Command) -> bool {
     // This node may not know yet that the message streams again.
-    let interrupts = as_streaming_end(command).is_some_and(|end| end.edit.interrupts);
-    if interrupts && service.version() >= version::MESSAGE_VERSIONS {
+    if as_streaming_end(command).is_some_and(|end| end.edit.interrupts) {
         return true;
     }
     let key = match command {
         Command::ReportMessage(report) => Some((report.conversation.clone(), report.seq)),
         _ => as_streaming_end(command).map(|end| (end.edit.conversation, end.edit.seq)),
     };
-    key.filter(|_| service.version() >= version::STOPS).is_some_and(|(id, seq)| {
+    key.is_some_and(|(id, seq)| {
         !matches!(
             service.cluster.store().try_view(|view| view.may_be_streaming(&id, seq)),
             Some(Ok(false))
@@ -176,9 +173,7 @@ async fn collect_texts(
         .await?;
     let own = own.filter(|(run, _)| message.as_ref().is_none_or(|it| it.restarted_at_ms() == *run));
     let mut texts = Vec::from_iter(own.map(|(_, text)| text).into_iter().chain(leader_text));
-    if service.version() >= version::STOPS
-        && message.is_some_and(|it| it.streaming_since_ms() <= since_ms)
-    {
+    if message.is_some_and(|it| it.streaming_since_ms() <= since_ms) {
         let ask = |peer| service.cluster.ask_shown(peer, key.clone());
         let answers = join_all(service.cluster.peers().into_iter().map(ask)).await;
         texts.extend(answers.into_iter().flatten().flatten());

@@ -13,7 +13,6 @@ use roost_storage::command::{Actor, Attempt, Command};
 use roost_storage::messages::{Amendment, Message, StreamingEnd, VersionedEdit};
 use roost_storage::model::ClientId;
 use roost_storage::signals::Streaming;
-use roost_storage::version;
 
 use super::texts::Key;
 use super::{leader, shown, streaming_message};
@@ -60,9 +59,7 @@ async fn interrupt_abandoned(service: &Service) {
     jobs::tick_after(silence / 2).await;
     while jobs::tick().await {
         let mut after = None;
-        while service.version() >= version::THREADS
-            && let Ok(next @ Some(_)) = interrupt_silent(service, after, silence).await
-        {
+        while let Ok(next @ Some(_)) = interrupt_silent(service, after, silence).await {
             after = next;
         }
     }
@@ -138,16 +135,10 @@ async fn interrupt(
         interrupts: true,
     });
     shown::compare(service, &mut end, &message, service.deadline()).await?;
-    let command = match service.version() >= version::STOPS {
-        // It must not end a later run.
-        true if service.version() >= version::MESSAGE_VERSIONS => {
-            let mut edit = VersionedEdit::new(end);
-            edit.version = Some(message.version());
-            Command::EditVersion(Box::new(edit))
-        }
-        true => Command::EndStreaming(Box::new(end)),
-        false => Command::Amend(Box::new(Amendment { body: end.so_far, ..end.edit })),
-    };
+    // It must not end a later run.
+    let mut edit = VersionedEdit::new(end);
+    edit.version = Some(message.version());
+    let command = Command::EditVersion(Box::new(edit));
     let _ = service.cluster.submit(command, service.deadline()).await;
     Ok(())
 }

@@ -10,7 +10,6 @@ use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::users::AccessChange;
-use roost_storage::version;
 use tokio::time::sleep;
 
 use crate::convert::user_id;
@@ -24,15 +23,8 @@ impl Service {
         user: UserId,
         change: AccessChange,
     ) -> Result<Committed, ErrorBody> {
-        if self.version() < version::ADMIN_ACCESS {
-            self.read_barrier().await?;
-        }
         let by_admin = by.rights == Rights::Admin;
-        let command = match self.version() >= version::ADMIN_ACCESS {
-            true => Command::ChangeAccess { user, change, by_admin },
-            false => change.for_user(user),
-        };
-        self.commit(command).await
+        self.commit(Command::ChangeAccess { user, change, by_admin }).await
     }
 
     /// Revokes the tokens that were issued until now; returns that time and the log index.

@@ -6,10 +6,9 @@ use roost_api::webhooks::{
 };
 use roost_api::{Deleted, Removed};
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::command::{Command, Condition, Rejection};
+use roost_storage::command::{Command, Condition};
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
-use roost_storage::version;
 use roost_storage::webhooks::{FeedKept, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, WebhookSettings};
 
 use super::FeedPosition;
@@ -17,7 +16,7 @@ use super::delivery::{lag, new_secret};
 use super::feed::check_kinds;
 use super::receiver::{Options, drops};
 use crate::convert::user_id;
-use crate::errors::{bad_request, error, field, submit_error};
+use crate::errors::{bad_request, error, field};
 use crate::limits::{check_bytes, check_count};
 use crate::notifications::senders::is_sender;
 use crate::settings::change::{change_webhook, update, webhook};
@@ -86,12 +85,6 @@ impl Service {
         let paused = paused.then(|| crate::admin::PAUSED.to_owned());
         let request =
             WebhookSettings { user, url: url.clone(), secrets: Vec::new(), kinds, paused };
-        if max_bot_chain.is_some() {
-            self.read_barrier().await?;
-            if self.version() < version::BOT_REPLIES {
-                return Err(submit_error(&Rejection::NotYet(7).into()));
-            }
-        }
         let secret = change_webhook(self, &id, |existing| {
             if existing.as_ref().is_some_and(is_sender) {
                 return Err(bad_request("`id`: this name belongs to a push sender"));

@@ -3,13 +3,13 @@
 use roost_api::events::{Event, EventChange, EventKind, EventMessage};
 use roost_protocol as protocol;
 use roost_protocol::MemberChange;
+use roost_storage::Fault;
 use roost_storage::conversations::ConversationChange;
 use roost_storage::model::{UserId, WebhookId};
 use roost_storage::queues::{Item, ItemContent};
 use roost_storage::store::View;
 use roost_storage::users::UserChange;
 use roost_storage::webhooks::{FeedStatus, Webhook, event_id};
-use roost_storage::{Fault, version};
 
 use super::{Filter, digest};
 use crate::queues::item_out;
@@ -33,21 +33,17 @@ pub(crate) enum Source {
         user: UserId,
         // The epoch in which the webhook call began.
         life: u64,
-        /// Distinguishes this webhook's events from those of others. There is none while older nodes may repeat a call.
-        salt: Option<u64>,
+        /// Distinguishes this webhook's events from those of others.
+        salt: u64,
     },
 }
 
 impl Source {
     /// The queue that a webhook reads.
-    pub(crate) fn of(id: &WebhookId, hook: &Webhook, status: FeedStatus, version: u32) -> Self {
+    pub(crate) fn of(id: &WebhookId, hook: &Webhook, status: FeedStatus) -> Self {
         let Some(user) = hook.settings.user.clone() else { return Self::Feed(status) };
         let salt = digest(&[id.as_str(), user.as_str(), &hook.created_at_ms.to_string()]);
-        Self::Queue {
-            user,
-            life: hook.life,
-            salt: (version >= version::BOT_REPLIES).then_some(salt),
-        }
+        Self::Queue { user, life: hook.life, salt }
     }
 
     pub(crate) fn is_feed(&self) -> bool {
@@ -65,14 +61,14 @@ impl Source {
     pub(crate) fn event_id(&self, seq: u64) -> String {
         match self {
             Self::Feed(status) => status.event_id(seq),
-            Self::Queue { life, salt, .. } => event_id(life ^ salt.unwrap_or(0), seq),
+            Self::Queue { life, salt, .. } => event_id(life ^ salt, seq),
         }
     }
 
     /// An item's event ID. A user's queue does not record epochs, so the ID includes the item's subject: a replay gives
     /// the same ID, but another item at that position after a restore does not.
     fn item_id(&self, item: &Item) -> String {
-        let Self::Queue { salt: Some(salt), .. } = self else { return self.event_id(item.seq) };
+        let Self::Queue { salt, .. } = self else { return self.event_id(item.seq) };
         let subject = match &item.content {
             ItemContent::Message { conversation, message }
             | ItemContent::Edited { conversation, message }

@@ -17,7 +17,6 @@ use roost_cluster::{Committed, SubmitError};
 use roost_outbound::Backoff;
 use roost_storage::bots::{FullAnswer, MAX_ANSWERS};
 use roost_storage::command::{Command, Condition, Rejection, Reply};
-use roost_storage::messages::Extras;
 use roost_storage::model::{UserId, WebhookId};
 use roost_storage::store::Store;
 use roost_storage::webhooks::{FeedStatus, Webhook, WebhookSettings};
@@ -35,7 +34,6 @@ use crate::notifications::notify::{self, Notifying};
 use crate::notifications::{backlog, senders};
 use crate::outbound::WEBHOOK;
 use crate::requests::submit;
-use crate::settings::change::guarded;
 
 pub(crate) use super::call::{Caller, new_secret};
 
@@ -116,7 +114,7 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
     let (mut failures, mut task_state) = (0, TaskState::default());
     while let Some((hook, status)) = active_webhook(&service, &id) {
         let mut queue_growth = service.hub.queue_grew(&hook.settings.queue());
-        let source = Source::of(&id, &hook, status, service.version());
+        let source = Source::of(&id, &hook, status);
         let to = Receiver { service: &service, caller: &caller, id: &id, settings: &hook.settings };
         match (DeliveryStep { to, hook: &hook, source, task_state: &mut task_state })
             .execute()
@@ -225,9 +223,7 @@ impl DeliveryStep<'_> {
 
     /// The last event of the call that begins after this one.
     async fn batch_end(&self, after: u64) -> Option<u64> {
-        // Without the means to shorten a call, a change of its kinds could make it too long.
-        let filter = if self.to.supports_bot_replies() { self.filter() } else { Filter::default() };
-        let end = self.read(after, u64::MAX, filter).await?.last;
+        let end = self.read(after, u64::MAX, self.filter()).await?.last;
         let reduced_batch = self.task_state.reduced_batch.map(|(max, _)| after.saturating_add(max));
         // In a replay, no call mixes events that have their replies with events that have none.
         let boundaries = self.replied_ranges().await?.into_iter().flat_map(<[u64; 2]>::from);
@@ -276,7 +272,7 @@ impl DeliveryStep<'_> {
             return Ok(Step::Nothing);
         };
         // More events match than when the range was chosen.
-        if events.len() > self.max_events() && self.to.supports_bot_replies() {
+        if events.len() > self.max_events() {
             return Ok(self.shorten_call(taken + self.max_events() as u64).await);
         }
         if events.is_empty() && !missed {
@@ -298,7 +294,7 @@ impl DeliveryStep<'_> {
             }
             (Err(why @ Failure::ResponseTooLong), _) => self.to.record(vec![why.to_string()]).await,
             (Err(Failure::TooLarge), [event]) => self.to.drop_event(event).await,
-            (Err(Failure::TooLarge), [_, _, ..]) if self.to.supports_bot_replies() => {
+            (Err(Failure::TooLarge), [_, _, ..]) => {
                 let max = (next - taken) / 2;
                 self.task_state.reduced_batch = Some((max, 0));
                 return Ok(self.shorten_call(taken + max).await);
@@ -337,11 +333,6 @@ impl DeliveryStep<'_> {
                 Err(why) => invalid.push(format!("a reply was not sent: {}", why.message)),
             }
         }
-        let too_new =
-            replies.extract_if(.., |reply| replies::required_version(reply) > service.version());
-        invalid.extend(
-            too_new.map(|_| "a reply was not sent: not all nodes are upgraded yet".to_owned()),
-        );
         let is_admitted = chains.lock().admit(link, replies.len(), max_bot_chain);
         if !is_admitted {
             let why = format!("a reply to a bot was not sent: `max_bot_chain` is {max_bot_chain}");
@@ -362,13 +353,7 @@ impl DeliveryStep<'_> {
         let bot = settings.user.as_ref().filter(|_| !answers.is_empty());
         // A bot's user is waiting, and a backlog must not be slowed down.
         let is_deferred = self.source.is_feed() && next - taken < BATCH as u64;
-        let has_extras = answers.iter().any(|full| full.extras != Extras::default());
-        let command = if has_extras && self.to.supports_bot_replies() {
-            Command::DeliverFull { id: id.clone(), taken, next, answers }
-        } else {
-            let answers = answers.into_iter().map(|full| full.answer).collect();
-            Command::Deliver { id: id.clone(), taken, next, answers }
-        };
+        let command = Command::DeliverFull { id: id.clone(), taken, next, answers };
         let done = match bot {
             Some(bot) => reply(service, id, bot, &command).await.ok(),
             None => service.forward(command, service.deadline(), is_deferred).await.ok(),
@@ -406,9 +391,7 @@ async fn reply(
         let settings = settings.filter(|settings| settings.user.as_ref() == Some(bot));
         let settings =
             Some(Box::new(settings.ok_or(submit::Failure::Submit(Rejection::Changed.into()))?));
-        let command =
-            guarded(service, command.clone(), Condition::Webhook { id: id.clone(), settings });
-
+        let command = command.clone().only_if(Condition::Webhook { id: id.clone(), settings });
         match service.start_command(bot, command, Instant::now()) {
             Ok(started) => match service.finish(started).await {
                 Ok(done) => return Ok(done),
@@ -433,7 +416,7 @@ async fn pause(service: &Service, id: &WebhookId, hook: Webhook) {
     let is_unchanged =
         Condition::Webhook { id: id.clone(), settings: Some(Box::new(hook.settings)) };
     let command = Command::SetWebhook { id: id.clone(), settings, after: None };
-    let command = guarded(service, command, is_unchanged);
+    let command = command.only_if(is_unchanged);
     // If this fails, the next call gets the same response.
     let _ = service.cluster.submit(command, service.deadline()).await;
 }

@@ -5,7 +5,6 @@ use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
-use roost_storage::version;
 use roost_storage::webhooks::WebhookSettings;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -54,11 +53,6 @@ pub(crate) struct Receiver<'a> {
 }
 
 impl Receiver<'_> {
-    /// Whether state machine version 7 is active.
-    pub(crate) fn supports_bot_replies(&self) -> bool {
-        self.service.version() >= version::BOT_REPLIES
-    }
-
     /// Makes one call; returns a bot's answer.
     pub(crate) async fn post(
         &self,
@@ -109,8 +103,7 @@ impl Receiver<'_> {
         if let Ok(record) = crate::settings::metadata_command(
             MetadataKey::WebhookDrops((*id).clone()),
             Some(&drops),
-        ) && self.supports_bot_replies()
-        {
+        ) {
             // Delivery goes on without it; the log has the reason too.
             let _ = service.cluster.submit(record, service.deadline()).await;
         }

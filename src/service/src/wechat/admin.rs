@@ -13,7 +13,7 @@ use crate::errors::{bad_request, error};
 use crate::limits::MAX_WECHAT_ACCOUNTS;
 use crate::settings::change::{change, update};
 use crate::settings::metadata_command;
-use crate::{Admin, Service, wechat};
+use crate::{Admin, Service};
 
 impl Service {
     /// Creates or changes a bridge, which is not paused afterwards.
@@ -35,7 +35,6 @@ impl Service {
             }
         }
         update(self, || {
-            self.require_version(wechat::REQUIRED_VERSION)?;
             // Before the others are read, so that none can be added unseen.
             let version = self.cluster.store().settings_version().unwrap_or(0);
             let mut others = self.reads.read_inline(Account::all)?;

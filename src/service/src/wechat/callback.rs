@@ -12,17 +12,16 @@ use data_encoding::HEXLOWER;
 use roost_api::wechat::WeChatQuery;
 use roost_cluster::{SubmitError, host};
 use roost_outbound::{Problem, Scope};
-use roost_protocol::{ErrorBody, ErrorCode, FileRef, SendMessage, Target, build};
+use roost_protocol::{ErrorBody, ErrorCode, SendMessage, Target, build};
 use roost_storage::bots::FullAnswer;
 use roost_storage::command::{Attempt, Command, Condition, Rejection, Reply};
-use roost_storage::files::FileId;
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::version;
 use roost_storage::wechat::{Link, Linking, Relayed};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::account::Account;
 use super::fields::Fields;
@@ -44,8 +43,6 @@ const RETRIED_AFTER: Duration = Duration::from_millis(5_500);
 /// How long to retry a callback that the cluster rejects.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(4);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// How long media may take while it cannot follow its message. It spans WeChat's retries, and ends before the last one is given up.
-const MEDIA_TIMEOUT: Duration = Duration::from_secs(12);
 /// The fields that every ID covers, or that say nothing of the event.
 const COMMON_FIELDS: [&str; 7] =
     ["ToUserName", "FromUserName", "CreateTime", "MsgType", "Event", "EventKey", "Encrypt"];
@@ -225,8 +222,7 @@ impl Service {
 
 /// Stores a callback, and counts the outcome.
 async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Result<(), ErrorBody> {
-    let mut storing =
-        CallbackWriter { service, name, callback, is_fresh: false, message: None, file: None };
+    let mut storing = CallbackWriter { service, name, callback, is_fresh: false, message: None };
     let mut retry_until = None;
     let result = loop {
         match storing.attempt().await {
@@ -267,19 +263,8 @@ async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Resul
             .of(WECHAT, name)
             .request("callbacks", result.as_ref().err().map(uncommitted));
     }
-    match (&result, storing.file) {
-        (Err(why), _) => {
-            tracing::warn!(
-                account = name,
-                why = why.message,
-                "a WeChat callback was not committed"
-            );
-        }
-        (Ok(outcome), Some((owner, id))) if *outcome != "stored" => {
-            // Refused if a message holds it. If this fails, the file expires unsent.
-            drop(service.commit(Command::CancelFile { owner, id }).await);
-        }
-        _ => {}
+    if let Err(why) = &result {
+        tracing::warn!(account = name, why = why.message, "a WeChat callback was not committed");
     }
     result.map(drop)
 }
@@ -295,8 +280,6 @@ struct CallbackWriter<'a> {
     is_fresh: bool,
     /// The message, once it is prepared; `None` inside if it was refused.
     message: Option<(PreparedFor, Option<Relayed>)>,
-    /// The media that was uploaded, with its owner.
-    file: Option<(UserId, FileId)>,
 }
 
 impl CallbackWriter<'_> {
@@ -342,8 +325,7 @@ impl CallbackWriter<'_> {
         let has_message = message.is_some();
         let is_to_other = message.as_ref().is_some_and(|it| it.sender != it.recipient);
         let linking = Linking { device: callback.device.clone(), expected, link, cursor, message };
-        let is_late = self.file.is_none() && service.version() >= version::LATE_MEDIA;
-        let command = match self.source().filter(|_| has_message && is_late) {
+        let command = match self.source().filter(|_| has_message) {
             Some(source) => Command::LinkWithMedia {
                 linking: Box::new(linking),
                 source: json!(source).to_string(),
@@ -385,7 +367,7 @@ impl CallbackWriter<'_> {
 
     /// The callback as a message, after the filter; `None` if that refuses it.
     async fn prepare(
-        &mut self,
+        &self,
         account: &Account,
         active: &Active,
         sender: &UserId,
@@ -395,16 +377,12 @@ impl CallbackWriter<'_> {
             Some(text) => (Bytes::from(text), None),
             None => (Value::from(fields.0.clone()).to_string().into(), Some(CONTENT_TYPE.into())),
         };
-        if self.file.as_ref().is_none_or(|(owner, _)| owner != sender) {
-            self.file = self.fetch_media(sender).await.map(|id| (sender.clone(), id));
-        }
         let is_event = !event.is_empty();
         let send = build!(SendMessage {
             target: Target::User(account.user.clone().into()),
             client_id: format!("wx-{}", HEXLOWER.encode(id)).into(),
             body: body.into(),
             content_type,
-            files: self.file.iter().map(|(_, id)| FileRef::uploaded(id.to_string())).collect(),
             silent: is_event
         });
         if let Err(why) = validate(&send) {
@@ -429,18 +407,5 @@ impl CallbackWriter<'_> {
     fn source(&self) -> Option<Source> {
         Source::of(self.name, &self.callback.fields)
             .filter(|_| self.service.options.max_file_bytes > 0)
-    }
-
-    /// Stores a message's media first, as long as some nodes cannot attach it later.
-    async fn fetch_media(&self, owner: &UserId) -> Option<FileId> {
-        let source = self.source().filter(|_| self.service.version() < version::LATE_MEDIA)?;
-        let file = timeout(MEDIA_TIMEOUT, source.store(self.service, owner))
-            .await
-            .ok()
-            .and_then(Result::ok);
-        if file.is_none() {
-            tracing::warn!(account = self.name, "a follower's message is stored without its media");
-        }
-        file
     }
 }

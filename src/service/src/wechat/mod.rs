@@ -33,7 +33,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use roost_storage::version;
 use tokio::sync::Semaphore;
 
 use self::account::Account;
@@ -42,8 +41,6 @@ use crate::Service;
 
 pub use self::account::pause_all;
 
-/// The state machine version that bridges require.
-pub(crate) const REQUIRED_VERSION: u32 = version::LINKS;
 /// Maximum bytes of picture uploads in flight.
 const UPLOAD_BYTES: usize = 64 * 1024 * 1024;
 

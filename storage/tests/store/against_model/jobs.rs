@@ -75,8 +75,11 @@ impl Jobs {
         Self { release_step, searches: BTreeMap::new(), found: BTreeMap::new() }
     }
 
-    /// Advances a job's scan by one step, starting a new scan if needed.
+    /// Advances a job's scan by one step, starting a new scan if needed. No job runs below the floor.
     pub(super) fn search(&mut self, job: Job, store: &Store) {
+        if store.is_below_floor() {
+            return;
+        }
         let now_ms = store.times().settled_ms;
         let search = self.searches.entry(job).or_insert_with(|| match job {
             Job::Release => Scan::Messages(ReleaseSearch::in_steps_of(self.release_step)),
@@ -142,11 +145,9 @@ impl Jobs {
         self.found.get(&job).is_some_and(|found| !found.is_empty())
     }
 
-    /// Takes up to `count` of a job's commands. Those of older state machine versions do not check their precondition
-    /// when applied, so the leader checks it now.
-    pub(super) fn found(&mut self, job: Job, count: usize, store: &Store) -> Vec<Command> {
-        let (found, now_ms) = (self.found.entry(job).or_default(), store.times().settled_ms);
-        let taken = found.drain(..count.min(found.len()));
-        store.view(|view| taken.map(|command| view.rechecked(command, now_ms)).collect()).unwrap()
+    /// Takes up to `count` of a job's commands.
+    pub(super) fn found(&mut self, job: Job, count: usize) -> Vec<Command> {
+        let found = self.found.entry(job).or_default();
+        found.drain(..count.min(found.len())).collect()
     }
 }

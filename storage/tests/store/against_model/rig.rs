@@ -253,7 +253,7 @@ impl Harness {
     fn propose(&mut self, job: Job, count: usize) -> Vec<(Command, Outcome)> {
         // The entry's stamp takes effect before its commands do.
         self.apply(1, &[]);
-        let commands = self.jobs.found(job, count, &self.current.node.store);
+        let commands = self.jobs.found(job, count);
         let limits = self.model.deletion_limits();
         let outcomes = self.apply(0, &commands);
         compare::check_deletions(&self.node().store, &limits);

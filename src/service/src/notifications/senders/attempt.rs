@@ -4,7 +4,6 @@ use roost_cluster::SubmitError;
 use roost_protocol::ErrorBody;
 use roost_storage::command::{Command, Condition, Rejection};
 use roost_storage::store::MetadataKey;
-use roost_storage::version;
 
 use super::notification::Notification;
 use super::queue::Recipient;
@@ -53,7 +52,7 @@ async fn remove_token(
     if !stored.is_some_and(|it| it.token == token && it.service.as_deref() == Some(name)) {
         return Ok(false);
     }
-    let command = match invalid_at_ms.filter(|_| service.version() >= version::TOKEN_TIMES) {
+    let command = match invalid_at_ms {
         Some(at_ms) => Command::ExpirePushToken { user, device, at_ms },
         // A `Note` command sets or removes the metadata record with the key `about`.
         None => Command::Note { about: key.clone(), value: None },

@@ -35,7 +35,6 @@ use roost_protocol::{ErrorBody, SetPush};
 use roost_storage::background;
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
-use roost_storage::version;
 use roost_storage::webhooks::{Webhook, WebhookSettings};
 
 use self::settings::Settings;
@@ -46,8 +45,6 @@ use crate::webhooks::delivery::IDLE_INTERVAL;
 
 /// The URL of a sender's webhook. Those of real webhooks begin with `http`.
 pub(crate) const URL: &str = "push:";
-/// The state machine version from which all nodes know senders.
-pub(crate) const REQUIRED_VERSION: u32 = version::LINKS;
 /// Poll interval for senders and leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 

@@ -406,7 +406,8 @@ impl Task<'_> {
         if position > hook.next || hook.taken < hook.next {
             // A webhook's `next` is its call under way. Here all up to it is done, and `taken` follows a step later.
             let (id, next) = (self.id.clone(), position.max(hook.next));
-            commit(Command::Deliver { id, taken: hook.next, next, answers: Vec::new() }).await?;
+            commit(Command::DeliverFull { id, taken: hook.next, next, answers: Vec::new() })
+                .await?;
         }
         let record = Some(progress).filter(|it| *it != Progress::after(position));
         if record != self.saved {

@@ -7,7 +7,6 @@ use roost_cluster::{Committed, SubmitError};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Condition, Ground, Rejection};
 use roost_storage::model::UserId;
-use roost_storage::version;
 use tokio::time::Instant;
 
 use super::{Failure, applicable_policy, outcome};
@@ -27,15 +26,14 @@ pub(super) type FilterResult = Option<(Arc<Active>, Result<Option<Rewrite>, Erro
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Basis {
     settings: u64,
-    /// Those of a device's user. Under older versions, every revocation changes `settings`.
+    /// Those of a device's user.
     revocations: Option<u64>,
 }
 
 impl Basis {
     /// Call it right after the device's lease was checked.
-    pub(super) fn of(service: &Service, checks: Checks<'_>, settings: u64) -> Self {
-        let device = checks.device.filter(|_| service.version() >= version::OWN_REVOCATIONS);
-        Self { settings, revocations: device.map(|device| device.lease.revocations()) }
+    pub(super) fn of(checks: Checks<'_>, settings: u64) -> Self {
+        Self { settings, revocations: checks.device.map(|device| device.lease.revocations()) }
     }
 
     /// Both parts only grow, so one connection's writes have the same basis if they have the same sum.
@@ -80,9 +78,6 @@ impl Check<'_> {
         let Self { service, origin, row, deadline } = *self;
         service.cluster.store().settings_version().filter(|it| *it == basis.settings)?;
         let preconditions = self.authorize(&cached).await.ok()?;
-        if !preconditions.is_empty() && service.version() < version::SECOND_CONDITIONS {
-            return None;
-        }
         let rewrite = match filter::applicable(&cached, origin.caller.checks().filter, row.content)
             .zip(row.content)
         {
