@@ -41,11 +41,14 @@ pub(crate) struct Lines<'a> {
     input: Box<dyn BufRead + 'a>,
     /// The line terminator, unless it follows `\r`.
     end: u8,
+    is_utf16: bool,
 }
 
 impl<'a> Lines<'a> {
     /// Decodes by the byte-order mark, and finds the line ending.
     pub(crate) fn new(input: impl BufRead + 'a) -> anyhow::Result<Self> {
+        let (head, input) = peek_header(input)?;
+        let is_utf16 = matches!(head[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
         let decoded =
             DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input);
         let mut input = BufReader::with_capacity(BUFFER_BYTES, decoded);
@@ -60,7 +63,7 @@ impl<'a> Lines<'a> {
         let uses_cr = start.contains(&b'\r') && !start.contains(&b'\n');
         let end = if uses_cr { b'\r' } else { b'\n' };
         start.truncate(HEAD_BYTES as usize);
-        Ok(Self { input: Box::new(Cursor::new(start).chain(input)), end })
+        Ok(Self { input: Box::new(Cursor::new(start).chain(input)), end, is_utf16 })
     }
 
     /// Reads the next line of at most `max` bytes, with its ending normalized to a line feed. Returns whether there was
@@ -72,6 +75,10 @@ impl<'a> Lines<'a> {
         }
         if line.len() as u64 == max && line.last() != Some(&self.end) {
             bail!("it has more than {max} bytes");
+        }
+        // The decoder replaces what is malformed, which would change a user's text.
+        if self.is_utf16 && String::from_utf8_lossy(line).contains(char::REPLACEMENT_CHARACTER) {
+            bail!("it is damaged UTF-16, or has the character U+FFFD: save it as UTF-8");
         }
         if self.end == b'\r' {
             if line.contains(&b'\n') {

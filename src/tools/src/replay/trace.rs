@@ -376,6 +376,7 @@ mod tests {
             let saved: Vec<u8> = saved.encode_utf16().flat_map(u16::to_be_bytes).collect();
             let trace = Trace::parse(&saved[..], usize::MAX).unwrap();
             assert_eq!(trace.fingerprint, parse(&text, usize::MAX).unwrap().fingerprint);
+            assert!(Trace::parse(&saved[..saved.len() - 1], usize::MAX).is_err());
         }
     }
 }
