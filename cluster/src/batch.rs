@@ -8,11 +8,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use roost_raft::{Replica, Timing};
-use roost_storage::command::{Command, Reach};
+use roost_storage::command::{Command, Reach, Retired};
 use roost_storage::limits::{
     MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT, TARGET_BATCH_BYTES, TARGET_BATCH_REFERENCES,
 };
-use roost_storage::messages::PostRequest;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -45,9 +44,8 @@ impl Size {
     pub(crate) fn of(replica: &Replica, command: &Command) -> Self {
         let joining = match command.unguarded() {
             Command::CreateConversation { members, .. } => members.len() + 1,
-            Command::Create(creation) | Command::CreateGoverned { creation, .. } => {
-                creation.members.len() + 1
-            }
+            Command::Retired(Retired::Create(creation))
+            | Command::CreateGoverned { creation, .. } => creation.members.len() + 1,
             Command::AddMembers { members, .. } => members.len(),
             _ => 0,
         };
@@ -110,12 +108,7 @@ pub(crate) fn fan_out(replica: &Replica, command: &Command) -> usize {
 /// How many references count against a user's quota while a command is in flight. A send's do not: a burst of sends
 /// waits for its entries instead of being refused.
 pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
-    match command.unguarded() {
-        Command::Send { .. }
-        | Command::Post { wanted: PostRequest::Message { .. }, .. }
-        | Command::PostKeepingUnread { wanted: PostRequest::Message { .. }, .. } => 0,
-        command => fan_out(replica, command),
-    }
+    if command.sending().is_some() { 0 } else { fan_out(replica, command) }
 }
 
 /// A batch in flight.

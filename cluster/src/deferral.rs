@@ -105,7 +105,6 @@ fn user_bit(command: &Command) -> Option<u64> {
     let (Command::Send { sender: user, .. }
     | Command::Post { user, .. }
     | Command::Acknowledge { user, .. }
-    | Command::Read { user, .. }
     | Command::ReadPrivately { user, .. }) = command.unguarded()
     else {
         return None;

@@ -10,9 +10,9 @@ use futures_util::FutureExt as _;
 use roost_raft::host;
 use roost_raft::jobs::{self, Job};
 use roost_storage::Fault;
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 use roost_storage::files::FileSearch;
-use roost_storage::legacy::TraceSearch;
+use roost_storage::replay::TraceSearch;
 use roost_storage::retention::{EvictStep, ExpirySearch, ReleaseSearch, TrimSearch};
 use roost_storage::store::View;
 use roost_storage::streams::StreamSearch;
@@ -189,7 +189,10 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
         log_message: "indexed the names of users and conversations from before the upgrade",
         begin: || false,
         step: |view, is_done, _| {
-            Ok(until_empty(view.has_unindexed_names()?.then_some(Command::IndexNames), is_done))
+            Ok(until_empty(
+                view.has_unindexed_names()?.then_some(Command::Retired(Retired::IndexNames)),
+                is_done,
+            ))
         },
         has_ended: |is_done| *is_done,
     }

@@ -191,14 +191,7 @@ pub fn survey(id: NodeId, log: &Log, store: &Store) -> io::Result<Survey> {
                 EntryPayload::Normal(Proposal(batch)) if message_ms.is_none() => {
                     let batch = codec::decode_batch(&batch)?;
                     stamp_ms = stamp_ms.or(Some(batch.at_ms));
-                    let is_message = |command: &Command| {
-                        matches!(
-                            command.unguarded(),
-                            Command::Send { .. }
-                                | Command::Post { .. }
-                                | Command::PostKeepingUnread { .. }
-                        )
-                    };
+                    let is_message = |command: &Command| command.sending().is_some();
                     message_ms = batch.commands.iter().any(is_message).then_some(batch.at_ms);
                 }
                 EntryPayload::Normal(_) | EntryPayload::Blank => {}

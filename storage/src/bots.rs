@@ -73,7 +73,7 @@ pub(crate) fn deliver(
     let Some((user, after)) = replying_bot.filter(|_| !answers.is_empty()) else {
         return Ok(Reply::Done);
     };
-    let (count, deduplicates) = (answers.len(), tx.ledger.state.since(version::BOT_REPLIES));
+    let (count, deduplicates) = (answers.len(), !tx.before(version::BOT_REPLIES));
     let answered = if deduplicates { tx.answered(&user, id)? } else { Vec::new() };
     if answered.iter().any(|&(from, to)| from < acknowledged && after < to) {
         return Ok(Reply::Done);

@@ -5,8 +5,10 @@
 //! [`Effect`]s that tell the node which queues grew.
 
 mod table;
-mod names;
-mod facts;
+pub(crate) mod names;
+pub(crate) mod facts;
+mod encoding;
+mod sending;
 mod batch;
 mod condition;
 mod outcome;
@@ -19,4 +21,6 @@ pub(crate) use self::facts::check_extended;
 pub use self::outcome::{Effect, Outcome, Rejection, Reply};
 pub use self::parts::{Actor, Attempt, Fingerprint};
 pub(crate) use self::parts::{copied, maybe_copied};
+pub use self::sending::Sending;
 pub use self::table::Command;
+pub use crate::replay::commands::Retired;

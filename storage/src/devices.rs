@@ -94,7 +94,7 @@ pub(crate) fn register(
     let old = tx.device(user, device)?;
     let devices = tx.user(user)?.map_or(0, |record| record.devices);
     if old.is_none() && devices as usize >= MAX_DEVICES_PER_USER {
-        if !tx.ledger.state.since(version::DEVICE_REPLACEMENT) {
+        if tx.before(version::DEVICE_REPLACEMENT) {
             let reason = format!("a user has at most {MAX_DEVICES_PER_USER} devices");
             return Err(Rejection::TooLarge(reason).into());
         }
@@ -117,7 +117,7 @@ fn evict_least_used(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
     let mut ranked = Vec::new();
     for (device, record) in tx.devices(user)? {
         let token = keys::metadata(&MetadataKey::Device(user.clone(), device.clone()));
-        let is_notified = tx.ledger.state.since(version::NOTIFIED_DEVICES)
+        let is_notified = !tx.before(version::NOTIFIED_DEVICES)
             && (tx.metadata_at(&token)?.is_some() || wechat::is_linked(tx, user, &device)?);
         ranked.push((is_notified, device, record));
     }
@@ -139,7 +139,7 @@ fn forget_metadata(tx: &mut Tx<'_>, user: &UserId, device: &DeviceId) -> Result<
     if wechat::is_linked(tx, user, device)? {
         wechat::put(tx, device, None)?;
     }
-    if tx.ledger.state.since(version::SIGN_OUT) {
+    if !tx.before(version::SIGN_OUT) {
         metadata::forget_all(tx, notifications::keys::badges_on(user, device))?;
     }
     metadata::forget(tx, &MetadataKey::Device(user.clone(), device.clone()))
@@ -149,11 +149,7 @@ fn forget_metadata(tx: &mut Tx<'_>, user: &UserId, device: &DeviceId) -> Result<
 fn used_at_ms(tx: &Tx<'_>, known: &DeviceRecord) -> u64 {
     let now_ms = tx.now_ms();
     let is_due = known.used_at_ms.saturating_add(DEVICE_USE_MS) <= now_ms;
-    if tx.ledger.state.since(version::DEVICE_REPLACEMENT) && is_due {
-        now_ms
-    } else {
-        known.used_at_ms
-    }
+    if !tx.before(version::DEVICE_REPLACEMENT) && is_due { now_ms } else { known.used_at_ms }
 }
 
 pub(crate) fn acknowledge(

@@ -14,8 +14,8 @@
 //! 6. `cold`: the cold tier: atomic checkpoints and snapshots over such an engine;
 //! 7. [`store`]: the hot tier, `apply`, queries, checkpoints, snapshots.
 //!
-//! Each feature has one module with its types, limits, keys, handlers and queries; [`reports`] is a small example. [`legacy`] holds
-//! what only old versions reach.
+//! Each feature has one module with its types, limits, keys, handlers and queries; [`reports`] is a small example. [`replay`] holds
+//! what only old logs need.
 
 mod catalogue;
 pub mod limits;
@@ -51,7 +51,7 @@ pub mod settings;
 pub mod wechat;
 pub mod streams;
 pub mod imports;
-pub mod legacy;
+pub mod replay;
 
 pub use catalogue::version;
 pub use roost_storage_base::{

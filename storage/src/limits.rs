@@ -9,11 +9,11 @@ pub use roost_storage_base::limits::{
 
 use crate::bots::MAX_ANSWERS;
 use crate::conversations::{MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES};
-use crate::legacy::MAX_MEMBERS_WITHOUT_STREAMS;
 use crate::members::{
     MAX_BANNED, MAX_LISTED_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES,
 };
 use crate::messages::{ENDINGS_BLOCK, MAX_BODY_BYTES};
+use crate::replay::MAX_MEMBERS_WITHOUT_STREAMS;
 use crate::retention::{EXPIRED_KEPT_MS, MAX_EXPIRED_PER_COMMAND};
 use crate::streams::{MAX_SUBSCRIPTIONS, STREAM_MEMBERS};
 use crate::webhooks::{MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS};

@@ -23,7 +23,7 @@ pub(crate) fn before_change(
     user: &UserId,
     new: Option<&Bytes>,
 ) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::DIRECTORY) {
+    if tx.before(version::DIRECTORY) {
         return Ok(());
     }
     let old = tx.metadata_at(&store::keys::metadata(&MetadataKey::User(user.clone())))?;

@@ -78,7 +78,7 @@ pub(crate) fn react(
         None if !on => return Ok(Reply::Done),
         None => {
             check_size("different reactions", reactions.len() + 1, MAX_REACTIONS)?;
-            if tx.ledger.state.since(version::PERMISSIONS) {
+            if !tx.before(version::PERMISSIONS) {
                 count_new_reaction(tx, keys::introduced(&conversation, seq, user))?;
             }
             reactions.push(Reaction { text, count: 0 });

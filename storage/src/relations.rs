@@ -211,7 +211,7 @@ fn set_block(
     )?;
     let id = direct_id(tx, ConversationId::direct(user, other), [user, other])?;
     // The remaining member of a direct conversation with a deleted user stays muted.
-    if tx.ledger.state.since(version::FULL_DELETION) && !tx.are_members(&id, [user, other])? {
+    if !tx.before(version::FULL_DELETION) && !tx.are_members(&id, [user, other])? {
         return Ok(());
     }
     if tx.head(&id)?.is_none_or(|head| head.deleted) || tx.membership(other, &id)?.is_none() {
@@ -231,7 +231,7 @@ pub(crate) fn check_not_blocked<'a>(
     user: &UserId,
     others: impl IntoIterator<Item = &'a UserId>,
 ) -> Result<(), Refusal> {
-    if tx.ledger.state.since(version::METADATA) {
+    if !tx.before(version::METADATA) {
         for other in others {
             if tx.is_blocked_by(user, other)? {
                 return Err(Rejection::Blocked(other.clone()).into());
@@ -250,7 +250,7 @@ pub(crate) fn with_blocks(
 ) -> Result<NewConversation, Refusal> {
     check_not_deleted(tx, [creator, peer])?;
     check_not_blocked(tx, creator, [peer])?;
-    if tx.ledger.state.since(version::METADATA)
+    if !tx.before(version::METADATA)
         && tx.relation(creator, peer)?.blocks
         && let Entry::Occupied(mut peer) = request.members.entry(peer.clone())
     {

@@ -79,7 +79,7 @@ impl IndexEntries {
             // A root with replies but no count has had its content removed.
             (true, Replies { last: 0, .. })
                 if old.expires_at_ms.is_some()
-                    && tx.ledger.state.since(version::THREAD_REPLIES)
+                    && !tx.before(version::THREAD_REPLIES)
                     && !newest_replies(tx, (conversation, root), 0..seq)?.is_empty() =>
             {
                 return Ok(());
@@ -146,7 +146,7 @@ pub(crate) fn check_root(
             );
         }
         None if is_on_devices && root > hidden_to => return Ok(()),
-        None if !tx.ledger.state.since(version::THREAD_REPLIES) => return Err(no_root().into()),
+        None if tx.before(version::THREAD_REPLIES) => return Err(no_root().into()),
         None => {}
     }
     let replies =
@@ -173,7 +173,7 @@ pub(crate) fn forget(
     if old.has_stopped_streaming() {
         metadata::put(tx, messages::keys::stopped(conversation, old.seq), None)?;
     }
-    if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+    if !tx.before(version::SAFE_DEFAULTS) {
         messages::regeneration::forget(tx, conversation, old)?;
         messages::conflicts::forget(tx, conversation, old)?;
     }

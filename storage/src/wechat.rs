@@ -177,7 +177,7 @@ pub(crate) fn next_awaiting(
 
 /// Whether a user's device is linked.
 pub(crate) fn is_linked(tx: &Tx<'_>, user: &UserId, device: &DeviceId) -> Result<bool, Fault> {
-    Ok(tx.ledger.state.since(version::LINKS)
+    Ok(!tx.before(version::LINKS)
         && tx.link(device)?.is_some_and(|link| link.user.as_ref() == Some(user)))
 }
 

@@ -10,7 +10,7 @@ use roost_edge::{EdgeOptions, Hub};
 use roost_protocol::RequestKind as Kind;
 use roost_service::limits::READS_PER_USER;
 use roost_service::{Requester, Service};
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 use serde_json::json;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout};
@@ -40,7 +40,8 @@ async fn a_sign_out_repeats_no_other_users_write_in_flight_and_stops_its_own_use
     let paused = (nodes.pause((leader + 1) % 3).await, nodes.pause((leader + 2) % 3).await);
     let (user, at_ms) = ("eve".parse().unwrap(), cluster.unix_ms() + 1_000);
     let deadline = Instant::now() + DEADLINE;
-    let signed_out = cluster.submit(Command::SignOut { user, device: None, at_ms }, deadline);
+    let signed_out =
+        cluster.submit(Command::Retired(Retired::SignOut { user, device: None, at_ms }), deadline);
     for client in [&mut ann, &mut eve] {
         client.request(3, "send", send("during")).await;
         client.ask(4, "ping", json!({})).await;

@@ -7,6 +7,8 @@ use roost_storage::devices::DeviceKind;
 use roost_storage::files::FileId;
 use roost_storage::store::Lineage;
 
+use roost_storage::model::DeviceId;
+
 use super::*;
 use crate::disk::space::DiskSpace;
 

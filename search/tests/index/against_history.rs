@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use roost_generator::{Burst, Generator, Kind, Options, Rng, seed_from_env};
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::messages::{HistoryRange, Message, PostRequest, Revision};
 use roost_storage::model::{ConversationId, UserId};
@@ -53,11 +53,11 @@ fn make_searchable(command: &mut Command) {
             wanted: PostRequest::Message { body, .. } | PostRequest::Edit { body, .. },
             ..
         } => body,
-        Command::Amend(amendment) => match &mut amendment.body {
+        Command::Retired(Retired::Amend(amendment)) => match &mut amendment.body {
             Some(body) => body,
             None => return,
         },
-        Command::BeginFile { upload, .. } => {
+        Command::Retired(Retired::BeginFile { upload, .. }) => {
             upload.file.name = prose(upload.file.name.as_bytes()).into();
             return;
         }

@@ -9,10 +9,10 @@
 //! | `precheck` | Optional: a check whose rejection precedes that of `version` in released logs. A new command has none. |
 //! | `reach` | Whose queues it writes to, or a number of users that stands for other work of a similar cost. |
 //! | `adds` | Whether it adds data, and so is rejected when a disk is full. |
-//! | `retry` | Applied twice, it `Repeats` its effect, is `Idempotent`, is that and `Fingerprinted`, or is `Like` another. |
+//! | `fingerprint` | Optional: the hash by which a retry with the same client ID is recognized. |
 //! | `apply` | Its handler. |
 //!
-//! A command's size follows from its fields.
+//! A row begins with the command's number in the log. Its size follows from its fields.
 
 use super::Rejection;
 use crate::bots::{Answer, FullAnswer};
@@ -38,7 +38,7 @@ pub enum Reach<'a> {
 }
 
 /// The fan-out of a user deletion, whose last step may recall a message in a conversation of the maximum size.
-pub(super) const DELETION_STEPS: Reach<'_> = Reach::Users(MAX_FAN_OUT + 2 * ERASE_WORK as usize);
+pub(crate) const DELETION_STEPS: Reach<'_> = Reach::Users(MAX_FAN_OUT + 2 * ERASE_WORK as usize);
 
 /// Rejects an older command whose values need [`version::THREADS`] or later, until that version is active.
 pub(crate) fn check_extended(tx: &Tx<'_>, needed: u32) -> Result<(), Rejection> {
@@ -46,17 +46,13 @@ pub(crate) fn check_extended(tx: &Tx<'_>, needed: u32) -> Result<(), Rejection> 
 }
 
 macro_rules! commands {
-    (@idempotent Repeats) => { false };
-    (@idempotent Idempotent) => { true };
-    (@idempotent Fingerprinted $fingerprint:expr) => { true };
-    (@idempotent Like $other:expr) => { $other.is_idempotent() };
-    (@fingerprint Repeats) => { None };
-    (@fingerprint Idempotent) => { None };
-    (@fingerprint Fingerprinted $fingerprint:expr) => { Some($fingerprint) };
-    (@fingerprint Like $other:expr) => { $other.fingerprint() };
-    (|$tx:ident| $(
+    (@fingerprint) => { None };
+    (@fingerprint $fingerprint:expr) => { $fingerprint };
+    (@other $number:ident $fields:ident) => { Err(serde::de::Error::custom("an unknown command")) };
+    (@other $number:ident $fields:ident $rest:ident) => { $rest::decode($number, $fields).map(Self::$rest) };
+    ($(#[$enum_doc:meta])* pub enum $enum:ident $(or $rest:ident)?; |$tx:ident| $(
         $(#[$doc:meta])*
-        $name:ident
+        $number:literal $name:ident
         $({ $($(#[$attribute:meta])* $field:ident: $type:ty),* $(,)? })?
         $(($value:ident: $value_type:ty))?
         => {
@@ -65,27 +61,49 @@ macro_rules! commands {
             $(precheck: $precheck:expr,)?
             reach: $reach:expr,
             adds: $adds:expr,
-            retry: $retry:ident $(($retry_with:expr))?,
+            $(fingerprint: $fingerprint:expr,)?
             apply: $apply:expr,
         }
     )*) => {
-        /// A request to change the store.
-        #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-        pub enum Command {
-            $($(#[$doc])* $name $({ $($(#[$attribute])* $field: $type),* })? $(($value_type))?,)*
+        $(#[$enum_doc])*
+        #[derive(Debug, Clone, PartialEq, Eq)]
+        pub enum $enum {
+            $($(#[$doc])* $name $({ $($field: $type),* })? $(($value_type))?,)*
+            $(#[doc = "A command of the other table."] $rest($rest),)?
+        }
+
+        impl serde::Serialize for $enum {
+            fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+                match self {
+                    $(Self::$name $({ $($field),* })? $(($value))? => {
+                        let fields = ($($($field,)*)? $($value,)?);
+                        to.serialize_newtype_variant("Command", $number, stringify!($name), &fields)
+                    })*
+                    $(Self::$rest(command) => serde::Serialize::serialize(command, to),)?
+                }
+            }
         }
 
         #[allow(unused_variables, reason = "every column sees all fields")]
-        impl Command {
-            /// Its encoded size in a log entry.
-            pub fn encoded_len(&self) -> usize {
-                $crate::codec::encoded_len(self)
+        impl $enum {
+            /// Decodes the fields of the command with this number.
+            pub(crate) fn decode<'de, A: serde::de::VariantAccess<'de>>(number: u32, fields: A) -> Result<Self, A::Error> {
+                match number {
+                    $($number => {
+                        #[derive(serde::Deserialize)]
+                        struct Fields { $($($(#[$attribute])* $field: $type,)*)? $($value: $value_type,)? }
+                        let Fields { $($($field,)*)? $($value,)? } = fields.newtype_variant()?;
+                        Ok(Self::$name $({ $($field),* })? $(($value))?)
+                    })*
+                    _ => commands!(@other number fields $($rest)?),
+                }
             }
 
             /// The oldest state machine version that has it. An older node could not even decode it.
             pub fn required_version(&self) -> u32 {
                 match self {
                     $(Self::$name $({ $($field),* })? $(($value))? => version::$version $(.max($values))?,)*
+                    $(Self::$rest(command) => command.required_version(),)?
                 }
             }
 
@@ -93,6 +111,7 @@ macro_rules! commands {
             pub fn reach(&self) -> Reach<'_> {
                 match self {
                     $(Self::$name $({ $($field),* })? $(($value))? => $reach,)*
+                    $(Self::$rest(command) => command.reach(),)?
                 }
             }
 
@@ -100,21 +119,15 @@ macro_rules! commands {
             pub fn adds(&self) -> bool {
                 match self {
                     $(Self::$name $({ $($field),* })? $(($value))? => $adds,)*
-                }
-            }
-
-            /// Whether applying it again changes nothing, whatever came in between: it has a client ID, or only moves a
-            /// position forward.
-            pub fn is_idempotent(&self) -> bool {
-                match self {
-                    $(Self::$name $({ $($field),* })? $(($value))? => commands!(@idempotent $retry $($retry_with)?),)*
+                    $(Self::$rest(command) => command.adds(),)?
                 }
             }
 
             /// The content hash that distinguishes sends, edits and recalls with the same client ID.
             pub fn fingerprint(&self) -> Option<Fingerprint> {
                 match self {
-                    $(Self::$name $({ $($field),* })? $(($value))? => commands!(@fingerprint $retry $($retry_with)?),)*
+                    $(Self::$name $({ $($field),* })? $(($value))? => commands!(@fingerprint $($fingerprint)?),)*
+                    $(Self::$rest(command) => command.fingerprint(),)?
                 }
             }
 
@@ -128,10 +141,11 @@ macro_rules! commands {
                         }
                         $apply
                     })*
+                    $(Self::$rest(command) => command.apply($tx),)?
                 }
             }
         }
     };
 }
 
-pub(super) use commands;
+pub(crate) use commands;

@@ -47,7 +47,7 @@ pub enum Reply {
         /// The change's time, in milliseconds since the Unix epoch.
         at_ms: u64,
     },
-    /// To `Command::Read`.
+    /// To `Command::ReadPrivately`.
     Read {
         /// The newest message that the user has read.
         seq: u64,
@@ -55,16 +55,16 @@ pub enum Reply {
     /// To internal commands from `Command::Rules` on, to `Command::Note`, and to metadata changes of users, members and
     /// conversations.
     Done,
-    /// To `Command::Deliver`: the reasons why some bot replies could not be sent.
+    /// To `Command::DeliverFull`: the reasons why some bot replies could not be sent.
     Refused(Vec<Rejection>),
-    /// To `Command::Describe`.
+    /// To `Command::Govern`.
     Described {
         /// The current version of the conversation's description.
         version: u64,
         /// Whether it was changed. A version mismatch leaves it unchanged.
         done: bool,
     },
-    /// To `Command::BeginFile` and `Command::AddParts`.
+    /// To `Command::File` and `Command::AddParts`.
     File {
         /// The file's ID; that of the existing upload if the client ID is a duplicate.
         id: FileId,

@@ -214,7 +214,7 @@ fn check_same_pair(
     requested: &NewConversation,
 ) -> Result<(), Refusal> {
     let is_direct = requested.kind == ConversationKind::Direct;
-    if !tx.ledger.state.since(version::SAFE_DEFAULTS) || !is_direct && !id.is_direct() {
+    if tx.before(version::SAFE_DEFAULTS) || !is_direct && !id.is_direct() {
         return Ok(());
     }
     if is_direct
@@ -247,7 +247,7 @@ fn check_details(tx: &Tx<'_>, kind: ConversationKind, details: &Details) -> Resu
     check_size("bytes of `picture`", picture_bytes, MAX_PICTURE_BYTES)?;
     check_data(data)?;
     let reason = match kind {
-        ConversationKind::Direct if !tx.ledger.state.since(version::GOVERNANCE) => {
+        ConversationKind::Direct if tx.before(version::GOVERNANCE) => {
             "a direct conversation has no `key`, `picture`, `data` or `terms`"
         }
         ConversationKind::Direct if key.is_none() => {
@@ -292,7 +292,7 @@ fn find_or_create_direct(
     let peer = request.members.keys().find(|member| *member != owner).unwrap_or(owner).clone();
     let id = direct_id(tx, ConversationId::direct(owner, &peer), [owner, &peer])?;
     if let Some(head) = tx.head(&id)? {
-        if head.deleted && tx.ledger.state.since(version::DIRECT_RESTART)
+        if head.deleted && !tx.before(version::DIRECT_RESTART)
             || has_deleted_member(tx, &id, owner, &peer)?
         {
             let request = with_blocks(tx, owner, &peer, request)?;
@@ -300,7 +300,7 @@ fn find_or_create_direct(
             return Ok((id, false));
         }
         tx.require_conversation(&id)?;
-        if tx.ledger.state.since(version::FULL_DELETION) {
+        if !tx.before(version::FULL_DELETION) {
             check_not_deleted(tx, [owner, &peer])?;
         }
         return Ok((id, true));
@@ -316,10 +316,10 @@ pub(crate) fn direct_id(
     derived_id: ConversationId,
     users: [&UserId; 2],
 ) -> Result<ConversationId, Fault> {
-    if tx.ledger.state.since(version::FULL_DELETION) {
-        tx.current_direct(derived_id, users)
-    } else {
+    if tx.before(version::FULL_DELETION) {
         Ok(derived_id)
+    } else {
+        tx.current_direct(derived_id, users)
     }
 }
 
@@ -353,9 +353,10 @@ pub(crate) fn has_deleted_member(
     sender: &UserId,
     peer: &UserId,
 ) -> Result<bool, Fault> {
-    let role = match tx.ledger.state.since(version::USER_DELETION) {
-        true => tx.membership(sender, id)?.map(|membership| membership.role),
-        false => return Ok(false),
+    let role = if tx.before(version::USER_DELETION) {
+        return Ok(false);
+    } else {
+        tx.membership(sender, id)?.map(|membership| membership.role)
     };
     // The remaining member is muted.
     Ok(role.is_none() || role == Some(Role::Muted) && tx.membership(peer, id)?.is_none())

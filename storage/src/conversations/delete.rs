@@ -26,9 +26,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
     imports::record::forget(tx, id)?;
     metadata::put(tx, governance::keys::controls(id), None)?;
     let slot = tx.conversation_slot(id)?;
-    if tx.load_member_set(slot)? > tx.thresholds().stream_members
-        && tx.ledger.state.since(version::STREAMS)
-    {
+    if tx.load_member_set(slot)? > tx.thresholds().stream_members && !tx.before(version::STREAMS) {
         begin_incremental_deletion(tx, id, slot)?;
         return Ok(Reply::Deleted);
     }
@@ -156,7 +154,7 @@ fn remove_metadata(
 
 /// Removes the metadata of a deleted conversation and its members.
 fn forget_metadata(tx: &mut Tx<'_>, conversation: &ConversationId) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::METADATA) {
+    if tx.before(version::METADATA) {
         return Ok(());
     }
     metadata::put(tx, keys::card(conversation), None)?;

@@ -49,10 +49,7 @@ pub(crate) fn describe(
     let current = tx.card(conversation)?;
     let mut updated = Card { version: current.version + 1, ..current.clone() };
     let key = files::keys::conversation_picture(conversation);
-    let file = picture
-        .as_deref()
-        .filter(|_| tx.ledger.state.since(version::FILES))
-        .map(FileId::of_picture);
+    let file = picture.as_deref().filter(|_| !tx.before(version::FILES)).map(FileId::of_picture);
     holders::check_picture(tx, actor.user(), &key, file.flatten())?;
     if let Some(picture) = picture {
         updated.picture = Some(picture).filter(|url| !url.is_empty());

@@ -104,7 +104,7 @@ pub(super) fn hold(
 /// Keeps or erases the parts of a file that is being deleted.
 pub(super) fn dispose(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
     let (id, parts) = (record.upload.file.id, record.parts());
-    if !tx.ledger.state.since(version::FILE_LIFECYCLE) || !record.is_complete() || parts == 0 {
+    if tx.before(version::FILE_LIFECYCLE) || !record.is_complete() || parts == 0 {
         return erase(tx, id, parts);
     }
     let (completed, deleted) = (tx.details(id)?.completed, entry_index(tx));

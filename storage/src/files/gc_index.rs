@@ -28,7 +28,7 @@ pub(super) fn index_file(
     id: FileId,
     keeping: Option<Keeping>,
 ) -> Result<(), Fault> {
-    let is_indexed = tx.ledger.state.since(version::FILE_LIFECYCLE);
+    let is_indexed = !tx.before(version::FILE_LIFECYCLE);
     let new = match keeping {
         Some(Keeping::Unsent(until_ms)) => Some((Kind::UnsentByTime, until_ms)),
         Some(Keeping::Over) => {
@@ -59,7 +59,7 @@ pub(super) fn delivered_key(key: &[u8], delivered: &Delivered) -> Vec<u8> {
 
 /// Adds an index entry, if the active version has these indexes.
 pub(super) fn list(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Fault> {
-    let is_indexed = tx.ledger.state.since(version::FILE_LIFECYCLE);
+    let is_indexed = !tx.before(version::FILE_LIFECYCLE);
     if is_indexed { put_value(tx, key, Some(&())) } else { Ok(()) }
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn index_deleted(
     id: &ConversationId,
     deleted_to: u64,
 ) -> Result<(), Fault> {
-    if deleted_to == 0 || !tx.ledger.state.since(version::FILE_LIFECYCLE) {
+    if deleted_to == 0 || tx.before(version::FILE_LIFECYCLE) {
         return Ok(());
     }
     let first = tx.metadata_after(keys::delivered_in(id), &[], 1)?.pop();

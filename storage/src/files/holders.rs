@@ -133,7 +133,7 @@ pub(crate) fn look_up_attachments(
     let _ = tx.metadata_at(&keys::message(id, seq));
     for file in requested.iter().take(MAX_FILES_PER_MESSAGE) {
         let attachment = require_attachable(tx, Some(sender), file);
-        if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+        if !tx.before(version::SAFE_DEFAULTS) {
             for shown in protection::shown(attachment.ok().as_slice()) {
                 let _ = tx.metadata_at(&keys::holder(shown, id, seq));
             }
@@ -246,7 +246,7 @@ pub(crate) fn recall_delivered(
     seq: u64,
 ) -> Result<bool, Refusal> {
     let is_released = head.recreated_after < seq && seq <= head.gone_to;
-    if !is_released || !tx.ledger.state.since(version::FILE_LIFECYCLE) {
+    if !is_released || tx.before(version::FILE_LIFECYCLE) {
         return Ok(false);
     }
     let key = keys::delivered(id, seq);
@@ -298,7 +298,7 @@ pub(crate) fn set_picture(
     key: Vec<u8>,
     picture: Option<FileId>,
 ) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::FILES) {
+    if tx.before(version::FILES) {
         return Ok(());
     }
     let old = tx.file_metadata(&key)?;
@@ -318,7 +318,7 @@ pub(crate) fn forget_user(
     user: &UserId,
     keeps_messages: bool,
 ) -> Result<usize, Fault> {
-    if !tx.ledger.state.since(version::FILES) {
+    if tx.before(version::FILES) {
         return Ok(0);
     }
     metadata::put(tx, keys::quota(user), None)?;

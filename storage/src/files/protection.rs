@@ -33,7 +33,7 @@ pub(super) fn index(
     files: impl IntoIterator<Item = FileId>,
     holds: bool,
 ) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::SAFE_DEFAULTS) {
+    if tx.before(version::SAFE_DEFAULTS) {
         return Ok(());
     }
     let value = holds.then_some(&());
@@ -94,8 +94,7 @@ pub(super) fn migration(store: &impl Lookup) -> Result<Option<Vec<u8>>, Fault> {
 
 /// Schedules the indexing of existing holders, when the version that introduced the index is activated.
 pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
-    let is_new =
-        version >= version::SAFE_DEFAULTS && !tx.ledger.state.since(version::SAFE_DEFAULTS);
+    let is_new = version >= version::SAFE_DEFAULTS && tx.before(version::SAFE_DEFAULTS);
     if is_new && tx.usage(None)?.files > 0 {
         put_value(tx, keys::root(Kind::HolderMigration), Some(&Vec::<u8>::new()))?;
     }

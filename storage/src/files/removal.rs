@@ -24,7 +24,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply
         |record: &FileRecord| actor.user().is_none_or(|user| record.owner.as_ref() == Some(user));
     let record = tx.live_file(id)?.filter(is_allowed).ok_or_else(no_file)?;
     if let Some(user) = actor.user() {
-        if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+        if !tx.before(version::SAFE_DEFAULTS) {
             protection::check_removal(tx, user, &record)?;
         } else if is_protected(tx, id)? {
             let reason = "this file was sent where its sender cannot recall it";

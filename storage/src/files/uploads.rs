@@ -195,7 +195,7 @@ pub(crate) fn add_parts(
         put_value(tx, keys::part(id, number), Some(part))?;
     }
     record.received = end;
-    if record.is_complete() && tx.ledger.state.since(version::FILE_LIFECYCLE) {
+    if record.is_complete() && !tx.before(version::FILE_LIFECYCLE) {
         put_details(
             tx,
             id,
@@ -248,9 +248,8 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
     put_details(tx, id, &FileDetails::default())?;
     metadata::put(tx, keys::of_file(Kind::ProtectedFile, id), None)?;
     let Some(thumbnail) = thumbnail else { return Ok(()) };
-    let has_failed = !record.upload.is_resumable
-        && !record.is_complete()
-        && tx.ledger.state.since(version::FILE_LIFECYCLE);
+    let has_failed =
+        !record.upload.is_resumable && !record.is_complete() && !tx.before(version::FILE_LIFECYCLE);
     match tx.any_file(thumbnail)? {
         // The retry will name it again.
         Some(thumbnail_record @ FileRecord { keeping: Keeping::Held(1), owner: Some(_), .. })

@@ -11,7 +11,6 @@ use crate::command::{Command, Reach, Reply};
 use crate::conversations::delete::delete;
 use crate::conversations::direct::Direct as _;
 use crate::members::{Stay, stays};
-use crate::messages::PostRequest;
 use crate::messages::send::record_outsider;
 use crate::model::{ConversationId, UserId};
 use crate::store::View;
@@ -31,7 +30,7 @@ pub struct Opened {
 }
 
 pub(super) fn is_active(tx: &Tx<'_>) -> bool {
-    tx.ledger.state.since(version::IMPORT_CORRECTIONS)
+    !tx.before(version::IMPORT_CORRECTIONS)
 }
 
 fn opened(store: &impl Lookup, id: &ConversationId) -> Result<Option<Opened>, Fault> {
@@ -47,10 +46,8 @@ pub(super) fn open(tx: &mut Tx<'_>, id: &ConversationId, outline: u128) -> Resul
 /// since the conversation's tail reveals new messages.
 pub(crate) fn changed_by(command: &Command) -> Option<&ConversationId> {
     match command.unguarded() {
-        Command::Send { .. }
-        | Command::ReleaseDue { .. }
-        | Command::Post { wanted: PostRequest::Message { .. }, .. }
-        | Command::PostKeepingUnread { wanted: PostRequest::Message { .. }, .. } => None,
+        Command::ReleaseDue { .. } => None,
+        command if command.sending().is_some() => None,
         Command::Wish { conversation, wanted, .. } => wanted.cleared_to.map(|_| conversation),
         command => match command.reach() {
             Reach::Members(id) | Reach::Changes(id, _) => Some(id),

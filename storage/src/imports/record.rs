@@ -82,7 +82,7 @@ impl<L: Lookup> ImportLookup for L {}
 
 /// Rejects non-import changes to a conversation that is still being staged.
 pub(crate) fn check_not_held(tx: &Tx<'_>, id: &ConversationId) -> Result<(), Refusal> {
-    if tx.ledger.state.since(version::IMPORTS) && tx.is_held(id)? {
+    if !tx.before(version::IMPORTS) && tx.is_held(id)? {
         return Err(Rejection::Forbidden("this conversation is being imported".to_owned()).into());
     }
     Ok(())

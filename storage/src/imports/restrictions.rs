@@ -139,7 +139,7 @@ pub(super) fn add_former(
         }
         let slot = tx.conversation_slot(id)?;
         record_outsider(tx, user, (id, slot))?;
-        if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+        if !tx.before(version::SAFE_DEFAULTS) {
             // It keeps a sign-in from adding the user again.
             members::stays::put_stay(tx, id, user, Stay { after: 0, to: Some(0) })?;
         }

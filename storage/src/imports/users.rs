@@ -83,7 +83,7 @@ fn set_profile(
 
 /// Records whether the current profile was set by an import.
 pub(crate) fn mark_profile(tx: &mut Tx<'_>, user: &UserId, is_imported: bool) -> Result<(), Fault> {
-    let is_marked = is_imported && tx.ledger.state.since(version::IMPORT_CORRECTIONS);
+    let is_marked = is_imported && !tx.before(version::IMPORT_CORRECTIONS);
     metadata::put_value(tx, keys::fact(user, user, UNCHANGED_PROFILE), is_marked.then_some(&()))
 }
 

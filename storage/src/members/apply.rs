@@ -14,11 +14,11 @@ use crate::command::{Actor, Effect, Rejection, Reply};
 use crate::conversations::direct::Direct as _;
 use crate::conversations::{ConversationChange, ConversationKind};
 use crate::governance::GovernanceLookup as _;
-use crate::legacy::MAX_MEMBERS_WITHOUT_STREAMS;
 use crate::limits::MAX_FAN_OUT;
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
 use crate::relations::check_not_blocked;
+use crate::replay::MAX_MEMBERS_WITHOUT_STREAMS;
 use crate::retention::release::check_member_count;
 use crate::store::apply::check_size;
 use crate::store::hot::slot;
@@ -84,7 +84,7 @@ fn admit(
     new: &BTreeSet<UserId>,
     first_role: Role,
 ) -> Result<Reply, Refusal> {
-    if tx.ledger.state.since(version::METADATA)
+    if !tx.before(version::METADATA)
         && let Some(user) = tx.banned(conversation)?.intersection(new).next()
     {
         return Err(forbidden(&format!("{user} is banned from this conversation")));
@@ -112,7 +112,7 @@ pub(crate) fn ensure_capacity(
     };
     check_size("members", count, max)?;
     check_member_count(head.retention, count)?;
-    if count > tx.thresholds().stream_members && tx.ledger.state.since(version::STREAMS) {
+    if count > tx.thresholds().stream_members && !tx.before(version::STREAMS) {
         check_fan_out(tx, conversation, new)?;
         tx.write(|to| to.create_stream(conversation));
     }
@@ -204,14 +204,14 @@ pub(crate) fn leave(
 ) -> Result<Reply, Refusal> {
     let head = tx.require_conversation(conversation)?;
     // A retry after a lost reply succeeds if the user has already left.
-    if tx.ledger.state.since(version::SETTLED_TIME)
+    if !tx.before(version::SETTLED_TIME)
         && tx.membership(user, conversation)?.is_none()
         && tx.departure(user, conversation)?.is_some()
         && head.kind != ConversationKind::Direct
         // After a name is reused, the departure may be its previous owner's. A membership range (`stay`) cannot be.
         && (tx.reuse(user)?.is_none() || tx.stay(conversation, user)?.to.is_some())
     {
-        if tx.ledger.state.since(version::CONCEALMENT) {
+        if !tx.before(version::CONCEALMENT) {
             return Ok(members_reply(0));
         }
         return Ok(members_reply(tx.member_set(conversation)?.len()));
@@ -284,7 +284,7 @@ fn next_owner(
 ) -> Result<Option<UserId>, Fault> {
     let remains = |user: &UserId| !departing.contains(user);
     let mut next_owner = tx.find_with_role(conversation, Role::Admin, remains)?;
-    if next_owner.is_none() && tx.ledger.state.since(version::PERMISSIONS) {
+    if next_owner.is_none() && !tx.before(version::PERMISSIONS) {
         next_owner = tx.find_member(conversation, |user, member| {
             Ok(remains(user)
                 && (member.role != Role::Muted
@@ -350,7 +350,7 @@ pub(crate) fn check_audience(
         return Ok(Audience::Nobody);
     }
     let references = (others + 1).saturating_mul(changed);
-    if tx.ledger.state.since(version::EPOCHS) && references > MAX_FAN_OUT {
+    if !tx.before(version::EPOCHS) && references > MAX_FAN_OUT {
         return Ok(Audience::Once);
     }
     check_size("references", references, MAX_FAN_OUT)?;

@@ -36,7 +36,7 @@ pub(crate) fn record_new<'a>(
     initiator: Option<&UserId>,
     users: impl IntoIterator<Item = &'a UserId>,
 ) {
-    if !tx.ledger.state.since(version::SAFE_DEFAULTS) {
+    if tx.before(version::SAFE_DEFAULTS) {
         return;
     }
     let initiator = initiator.filter(|_| !tx.ledger.by_backend);
@@ -51,7 +51,7 @@ pub(crate) fn record_new<'a>(
 
 /// Whether [`give`] would change a member's record.
 pub(crate) fn is_missing(tx: &Tx<'_>, id: &ConversationId, user: &UserId) -> Result<bool, Fault> {
-    if !tx.ledger.state.since(version::SAFE_DEFAULTS) {
+    if tx.before(version::SAFE_DEFAULTS) {
         return Ok(false);
     }
     Ok(!stored(tx, id, user)?.unwrap_or(!is_of_pair(id)))
@@ -67,7 +67,7 @@ pub(crate) fn give(tx: &mut Tx<'_>, id: &ConversationId, user: &UserId) -> Resul
 
 /// Removes a departing member's record.
 pub(super) fn forget(tx: &mut Tx<'_>, id: &ConversationId, user: &UserId) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::SAFE_DEFAULTS) {
+    if tx.before(version::SAFE_DEFAULTS) {
         return Ok(());
     }
     metadata::put(tx, keys::consent(id, user), None)

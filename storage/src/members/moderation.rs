@@ -76,7 +76,7 @@ fn ban(
     is_member: bool,
     on: bool,
 ) -> Result<(), Refusal> {
-    if on && tx.ledger.state.since(version::FULL_DELETION) {
+    if on && !tx.before(version::FULL_DELETION) {
         users::delete::check_not_deleted(tx, [user])?;
     }
     let mut banned = tx.banned(conversation)?;

@@ -235,7 +235,7 @@ pub(crate) fn permit_system_revision(
     message: &Message,
     action: Action,
 ) -> Result<(), Refusal> {
-    let is_users = tx.ledger.state.since(version::SAFE_DEFAULTS) && !tx.ledger.by_backend;
+    let is_users = !tx.before(version::SAFE_DEFAULTS) && !tx.ledger.by_backend;
     if is_users && message.is_system() && !(role.runs() && action == Action::Recall) {
         return Err(forbidden("only the backend changes a `system` message"));
     }
@@ -245,7 +245,7 @@ pub(crate) fn permit_system_revision(
 pub(crate) fn decision_context(tx: &Tx<'_>) -> DecisionContext {
     DecisionContext {
         now_ms: tx.now_ms(),
-        checks_all_permissions: tx.ledger.state.since(version::PERMISSIONS),
+        checks_all_permissions: !tx.before(version::PERMISSIONS),
         by_backend: tx.ledger.by_backend,
     }
 }
@@ -350,7 +350,7 @@ pub(crate) fn check_visible(
     (conversation, head): (&ConversationId, &Head),
     seq: u64,
 ) -> Result<(), Refusal> {
-    if let Some(user) = actor.filter(|_| tx.ledger.state.since(version::PERMISSIONS))
+    if let Some(user) = actor.filter(|_| !tx.before(version::PERMISSIONS))
         && (1..=tx.hidden_to(conversation, head.terms, user)?).contains(&seq)
     {
         return Err(Rejection::NotFound("message".to_owned()).into());

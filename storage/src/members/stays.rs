@@ -18,7 +18,7 @@ pub(super) fn enter(
     conversation: &ConversationId,
     user: &UserId,
 ) -> Result<Role, Fault> {
-    if !tx.ledger.state.since(version::METADATA) {
+    if tx.before(version::METADATA) {
         return Ok(Role::Member);
     }
     let after = tx.head(conversation)?.map_or(0, |head| head.tail);
@@ -43,11 +43,11 @@ pub(super) fn leave(
     conversation: &ConversationId,
     user: &UserId,
 ) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::METADATA) {
+    if tx.before(version::METADATA) {
         return Ok(());
     }
     let cleared_to = tx.preferences(conversation, user)?.cleared_to;
-    if cleared_to > 0 && tx.ledger.state.since(version::PERMISSIONS) {
+    if cleared_to > 0 && !tx.before(version::PERMISSIONS) {
         metadata::put(
             tx,
             keys::cleared(conversation, user),
@@ -75,17 +75,17 @@ pub(crate) fn forget_member(
     conversation: &ConversationId,
     user: &UserId,
 ) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::METADATA) {
+    if tx.before(version::METADATA) {
         return Ok(());
     }
     metadata::put(tx, notifications::keys::preferences(conversation, user), None)?;
-    if tx.ledger.state.since(version::NOTIFICATIONS) {
+    if !tx.before(version::NOTIFICATIONS) {
         metadata::put(tx, notifications::keys::mentions_only(conversation, user), None)?;
     }
-    if tx.ledger.state.since(version::THREAD_REPLIES) {
+    if !tx.before(version::THREAD_REPLIES) {
         messages::own_unread::forget(tx, (user, conversation))?;
     }
-    if tx.ledger.state.since(version::GOVERNANCE) {
+    if !tx.before(version::GOVERNANCE) {
         governance::set_label(tx, conversation, user, "")?;
     }
     super::consent::forget(tx, conversation, user)?;

@@ -122,7 +122,7 @@ fn amend_if_current(tx: &mut Tx<'_>, versioned: VersionedEdit) -> Result<Reply, 
             follows.as_ref().map(|client_id| DedupKeyRef { sender: &requester, client_id });
         let accepted = earlier.map(|key| tx.accepted_at(key)).transpose()?.flatten();
         // A backend's condition is on the whole message, since it may compute one field from the other.
-        let compares_fields = tx.ledger.state.since(version::SAFE_DEFAULTS)
+        let compares_fields = !tx.before(version::SAFE_DEFAULTS)
             && user.is_some()
             && !tx.ledger.by_backend
             && version < old.version();
@@ -171,7 +171,7 @@ pub(super) fn edit(
         return Err(was_stopped().into());
     }
     let is_repeated_stop = is_stopped && body.is_none() && data.is_none();
-    let is_replaced = (replaces_shown || !extends_text) && tx.ledger.state.since(version::STOPS);
+    let is_replaced = (replaces_shown || !extends_text) && !tx.before(version::STOPS);
     // Writing a streamed message, or cutting it short, is part of sending it.
     let continues = old.progress() == Progress::Streaming && !is_replaced && !restarts;
     if user.is_some() && !continues && !keeps_text {
@@ -188,7 +188,7 @@ pub(super) fn edit(
     };
     let ends_streaming = old.progress() == Progress::Streaming && progress != Progress::Streaming;
     let mut new = Message { changed: tx.logical_time(), ..old.clone() };
-    if tx.ledger.state.since(version::METADATA) {
+    if !tx.before(version::METADATA) {
         let more = new.more.get_or_insert_default();
         // The final body of a streamed message is not marked as an edit if it extends the streamed text.
         if body.is_some() && (is_replaced || restarts || progress == more.extras.progress) {
@@ -203,7 +203,7 @@ pub(super) fn edit(
     if let Some(body) = body {
         new.body = body;
     }
-    if tx.ledger.state.since(version::SAFE_DEFAULTS) && !is_repeated_stop {
+    if !tx.before(version::SAFE_DEFAULTS) && !is_repeated_stop {
         if restarts {
             regeneration::save(tx, conversation, old)?;
         } else if has_result {

@@ -28,7 +28,7 @@ pub(super) fn record(
     read: u64,
     seq: u64,
 ) -> Result<bool, Fault> {
-    let is_unbounded = tx.ledger.state.since(version::SAFE_DEFAULTS);
+    let is_unbounded = !tx.before(version::SAFE_DEFAULTS);
     if read + 1 >= seq && !(is_unbounded && tx.preferences(id, user)?.is_marked_unread(read)) {
         return Ok(false);
     }

@@ -95,7 +95,7 @@ impl Content {
             None if self.extras != Extras::default() => {
                 dedup::extras_fingerprint(sha256(), &self.extras)
             }
-            None if tx.ledger.state.since(version::BLAKE3_FINGERPRINTS) => {
+            None if !tx.before(version::BLAKE3_FINGERPRINTS) => {
                 // The first attempt has the other kind of fingerprint if it preceded the upgrade, or if the filter
                 // rewrote it.
                 let blake3 =
@@ -119,8 +119,7 @@ pub(crate) fn check_message_data(
     tx: &Tx<'_>,
     data: &BTreeMap<CompactString, CompactString>,
 ) -> Result<(), Rejection> {
-    let sources =
-        data.get(SOURCES_KEY).filter(|_| tx.ledger.state.since(version::MESSAGE_VERSIONS));
+    let sources = data.get(SOURCES_KEY).filter(|_| !tx.before(version::MESSAGE_VERSIONS));
     let Some(sources) = sources else { return check_data(data) };
     check_size("bytes of the sources", sources.len(), MAX_SOURCES_BYTES)?;
     let others = data.iter().filter(|(name, _)| **name != SOURCES_KEY);
@@ -180,7 +179,7 @@ pub(crate) fn send(
         Some(peer) => create::direct_id(tx, conversation, [sender, peer])?,
         None => conversation,
     };
-    if tx.ledger.state.since(version::FULL_DELETION) {
+    if !tx.before(version::FULL_DELETION) {
         users::delete::check_sender(tx, sender, &conversation)?;
     }
     let files = holders::resolve_attachments(tx, sender, &content.extras.files)?;
@@ -221,19 +220,20 @@ pub(crate) fn send(
     }
     let new_ttl_ms = tx.hot.active.conversations[slot].record.new_ttl_ms;
     content.ttl_ms = content.ttl_ms.into_iter().chain(new_ttl_ms).min();
-    let expires_at_ms = match tx.ledger.state.since(version::RETENTION) {
+    let expires_at_ms = if tx.before(version::RETENTION) {
+        content.expires_at_ms(retention, at_ms)
+    } else {
         // The conversation's retention is applied on reading.
-        true => content.ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms)),
-        false => content.expires_at_ms(retention, at_ms),
+        content.ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms))
     };
     let seq = tx.hot.active.conversations[slot].record.tail + 1;
     // A sender's lifetime that equals the conversation's must stay in force if the retention changes.
-    let ttl_matching_retention_ms = content.ttl_ms.filter(|ttl_ms| {
-        Some(*ttl_ms) == retention.ttl_ms() && tx.ledger.state.since(version::EVICTION)
-    });
+    let ttl_matching_retention_ms = content
+        .ttl_ms
+        .filter(|ttl_ms| Some(*ttl_ms) == retention.ttl_ms() && !tx.before(version::EVICTION));
     holders::hold_all(tx, &conversation, seq, &files)?;
     if !files.attached().is_empty()
-        && !tx.ledger.state.since(version::SAFE_DEFAULTS)
+        && tx.before(version::SAFE_DEFAULTS)
         && forbids_recall(tx, sending)?
     {
         removal::protect(tx, sender, files.attached())?;
@@ -253,24 +253,23 @@ pub(crate) fn send(
         changed: None,
         more,
     };
-    let retention_ttl_ms =
-        retention.ttl_ms().filter(|_| !tx.ledger.state.since(version::RETENTION));
+    let retention_ttl_ms = retention.ttl_ms().filter(|_| tx.before(version::RETENTION));
     let is_recorded = |ends_ms: &u64| {
-        tx.ledger.state.since(version::SETTLED_TIME)
+        !tx.before(version::SETTLED_TIME)
             && retention_ttl_ms
                 .is_none_or(|retention_ttl_ms| *ends_ms < at_ms.saturating_add(retention_ttl_ms))
     };
     let ends_ms = expires_at_ms.filter(is_recorded);
     let ends_ms = match message.counts() {
         true => ends_ms,
-        false => Some(never_counted(ends_ms.filter(|_| tx.ledger.state.since(version::STREAMS)))),
+        false => Some(never_counted(ends_ms.filter(|_| !tx.before(version::STREAMS)))),
     };
     if ends_ms.is_some() {
         tx.load_endings(&conversation, seq)?;
     }
     expiry::index(tx, &conversation, &message)?;
     record_mentions(tx, &conversation, &message)?;
-    let keeps_unread = content.keeps_unread || tx.ledger.state.since(version::SAFE_DEFAULTS);
+    let keeps_unread = content.keeps_unread || !tx.before(version::SAFE_DEFAULTS);
     let read = member.and_then(|it| Some(tx.hot.active.membership(it.membership)?.read));
     let keeps_read_position = match read.filter(|_| keeps_unread) {
         Some(read) => own_unread::record(tx, (sender, &conversation), read, seq)?,
@@ -393,7 +392,7 @@ fn restarts_direct(
     sender: &UserId,
     peer: &UserId,
 ) -> Result<bool, Fault> {
-    let was_deleted = head.deleted && tx.ledger.state.since(version::DIRECT_RESTART);
+    let was_deleted = head.deleted && !tx.before(version::DIRECT_RESTART);
     Ok(was_deleted || !head.deleted && create::has_deleted_member(tx, conversation, sender, peer)?)
 }
 
@@ -415,9 +414,10 @@ pub(crate) fn check_reply_targets(
 ) -> Result<(), Refusal> {
     thread.map_or(Ok(()), |root| threads::check_root(tx, sender, (conversation, head), root))?;
     let Some(quoted_seq) = quoted else { return Ok(()) };
-    let hidden_to = match tx.ledger.state.since(version::PERMISSIONS) {
-        true => tx.hidden_to(conversation, head.terms, sender)?.max(head.recreated_after),
-        false => head.gone_to,
+    let hidden_to = if tx.before(version::PERMISSIONS) {
+        head.gone_to
+    } else {
+        tx.hidden_to(conversation, head.terms, sender)?.max(head.recreated_after)
     };
     if quoted_seq <= hidden_to || quoted_seq > head.tail {
         return Err(reply_target_not_found().into());

@@ -26,11 +26,8 @@ pub(crate) fn update(
     if let Some(seq) = cleared_to {
         permit(tx, Some(user), conversation, Action::Clear)?;
         // A blocked user never learns of a clear, whatever the policy says about read marks.
-        let audience = if tx.ledger.state.since(version::PERMISSIONS) {
-            Audience::NotBlocked
-        } else {
-            Audience::All
-        };
+        let audience =
+            if tx.before(version::PERMISSIONS) { Audience::All } else { Audience::NotBlocked };
         receipts::read::read(tx, user, conversation, seq, audience)?;
     }
     let read = tx.require_membership(user, conversation)?.read;
@@ -50,7 +47,7 @@ pub(crate) fn update(
         preferences.unread_at = on.then_some(read);
     }
     set(tx, user, conversation, &current, &preferences)?;
-    if notifications.is_some() && tx.ledger.state.since(version::NOTIFICATIONS) {
+    if notifications.is_some() && !tx.before(version::NOTIFICATIONS) {
         set_mentions_only(tx, user, conversation, false, preferences != current)?;
     }
     Ok(Reply::Done)
@@ -94,7 +91,7 @@ pub(crate) fn unmark(
     user: &UserId,
     conversation: &ConversationId,
 ) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::METADATA) {
+    if tx.before(version::METADATA) {
         return Ok(());
     }
     let current = tx.preferences(conversation, user)?;

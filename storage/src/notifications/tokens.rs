@@ -43,8 +43,8 @@ pub(crate) fn stamp(
     is_set: bool,
 ) -> Result<(), Fault> {
     match metadata_key {
-        MetadataKey::Device(user, device) if tx.ledger.state.since(version::TOKEN_TIMES) => {
-            if tx.ledger.state.since(version::SAFE_DEFAULTS) {
+        MetadataKey::Device(user, device) if !tx.before(version::TOKEN_TIMES) => {
+            if !tx.before(version::SAFE_DEFAULTS) {
                 metadata::put(tx, access_key(user, device), None)?;
             }
             let now_ms = tx.now_ms();

@@ -45,7 +45,7 @@ pub(crate) fn record(
     conversation: &ConversationId,
     seq: u64,
 ) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::REACTION_ERASURE) {
+    if tx.before(version::REACTION_ERASURE) {
         return Ok(());
     }
     metadata::put_value(tx, entry(conversation, seq), Some(&()))

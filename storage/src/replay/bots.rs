@@ -7,7 +7,7 @@ use crate::{Fault, version};
 
 /// When version 7 is activated, a bot may have replied to every item that it acknowledged.
 pub(crate) fn migrate(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
-    if version < version::BOT_REPLIES || tx.ledger.state.since(version::BOT_REPLIES) {
+    if version < version::BOT_REPLIES || !tx.before(version::BOT_REPLIES) {
         return Ok(());
     }
     for (id, hook) in tx.ledger.state.feed.status().webhooks {

@@ -20,7 +20,7 @@ type Position = (ConversationId, u64);
 
 /// Schedules the backfill, when the version that introduced the expiry index is activated.
 pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
-    if version >= version::EXPIRY_INDEX && !tx.ledger.state.since(version::EXPIRY_INDEX) {
+    if version >= version::EXPIRY_INDEX && tx.before(version::EXPIRY_INDEX) {
         let first = next_conversation(tx, None)?;
         metadata::put_value(tx, keys::unindexed_expiry(), first.as_ref())?;
     }
@@ -75,7 +75,7 @@ fn next_conversation(
 }
 
 impl View<'_> {
-    /// Whether [`Command::IndexExpiry`] has something to do.
+    /// Whether [`Retired::IndexExpiry`] has something to do.
     pub(crate) fn has_unindexed_expiry(&self) -> Result<bool, Fault> {
         Ok(self.metadata_at(&keys::unindexed_expiry())?.is_some())
     }

@@ -1,5 +1,9 @@
-//! Code for old state machine versions and upgrades from them. A new cluster needs none of it.
+//! What only old logs and upgrades from them need: retired commands, migrations, and old behaviour of `apply`.
+//!
+//! A handler that gave another result under an older version asks `tx.before(version::X)`. Replaying under today's rules would be
+//! wrong: a refused send might succeed, and shift every later sequence.
 
+pub(crate) mod commands;
 mod limits;
 pub(crate) mod keys;
 pub(crate) mod traces;

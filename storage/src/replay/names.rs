@@ -72,7 +72,7 @@ fn index_users(tx: &mut Tx<'_>, after: &[u8]) -> Result<Option<Indexed>, Fault> 
 }
 
 impl View<'_> {
-    /// Whether [`Command::IndexNames`](crate::command::Command::IndexNames) has something to do.
+    /// Whether [`Retired::IndexNames`](crate::command::Retired::IndexNames) has something to do.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

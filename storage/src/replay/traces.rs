@@ -10,7 +10,7 @@ use std::ops::Range;
 
 use super::keys;
 use super::limits::MAX_TRACES;
-use crate::command::{Command, Reply};
+use crate::command::{Command, Reply, Retired};
 use crate::conversations::{ConversationKind, ConversationRecord};
 use crate::limits::MAX_PAGE;
 use crate::members::query::MemberLookup as _;
@@ -73,8 +73,7 @@ pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault
 
 /// Whether the backfill is unfinished.
 pub(crate) fn are_missing(tx: &Tx<'_>) -> Result<bool, Fault> {
-    Ok(tx.ledger.state.since(version::FULL_DELETION)
-        && tx.metadata_at(&keys::unindexed())?.is_some())
+    Ok(!tx.before(version::FULL_DELETION) && tx.metadata_at(&keys::unindexed())?.is_some())
 }
 
 /// Records what the search found. If a trace names a deleted user, that deletion restarts to remove it.
@@ -149,10 +148,12 @@ impl View<'_> {
             };
         }
         let found = std::mem::take(&mut search.found);
-        let index_command =
-            |found: &[_]| Command::IndexUsers { found: found.to_vec(), done: false };
-        let last =
-            search.has_ended().then(|| Command::IndexUsers { found: Vec::new(), done: true });
+        let index_command = |found: &[_]| {
+            Command::Retired(Retired::IndexUsers { found: found.to_vec(), done: false })
+        };
+        let last = search
+            .has_ended()
+            .then(|| Command::Retired(Retired::IndexUsers { found: Vec::new(), done: true }));
         Ok(found.chunks(MAX_TRACES).map(index_command).chain(last).collect())
     }
 

@@ -10,7 +10,7 @@ use super::keys;
 use super::limits::{EXPIRED_KEPT_MS, MAX_EXPIRED_PER_COMMAND, RELEASED_PER_COMMAND};
 use super::model::{ExpiryPolicy, Retention};
 use super::retained::Retained as _;
-use crate::command::{Command, Rejection, Reply};
+use crate::command::{Command, Rejection, Reply, Retired};
 use crate::files::holders;
 use crate::limits::STEP_COMMANDS;
 use crate::messages::Message;
@@ -82,7 +82,7 @@ fn set_entry(
     value: Option<Bytes>,
 ) -> Result<(), Fault> {
     match message.expires_at_ms {
-        Some(ends_ms @ 1..) if tx.ledger.state.since(version::EXPIRY_INDEX) => {
+        Some(ends_ms @ 1..) if !tx.before(version::EXPIRY_INDEX) => {
             metadata::put(tx, keys::expiry(ends_ms, id, message.seq), value)
         }
         _ => Ok(()),
@@ -117,11 +117,7 @@ pub(crate) fn expire(
     let now_ms = tx.ledger.state.settled_ms();
     let mut expired = tx.messages(conversation, first, last)?;
     let Head { gone_to, lifetimes, .. } = head;
-    let filter = ExpiryFilter {
-        gone_to,
-        lifetimes,
-        only_own_ttl: tx.ledger.state.since(version::RETENTION),
-    };
+    let filter = ExpiryFilter { gone_to, lifetimes, only_own_ttl: !tx.before(version::RETENTION) };
     for message in &expired {
         if filter.matches(message, now_ms) || is_settled(lifetimes, message, now_ms) {
             forget(tx, conversation, message)?;
@@ -135,7 +131,7 @@ pub(crate) fn expire(
             holders::release_all(tx, conversation, old)?;
         }
         let mut own_expiries = Vec::new();
-        if tx.ledger.state.since(version::SETTLED_TIME) {
+        if !tx.before(version::SETTLED_TIME) {
             for old in &expired {
                 if let Some((ends_ms, true)) = lifetimes.end_of(old) {
                     tx.load_endings(conversation, old.seq)?;
@@ -184,7 +180,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn expiry_migration_steps(&self) -> Result<Vec<Command>, Fault> {
         let steps = if self.has_unindexed_expiry()? { MIGRATION_STEPS } else { 0 };
-        Ok(vec![Command::IndexExpiry; steps])
+        Ok(vec![Command::Retired(Retired::IndexExpiry); steps])
     }
 
     /// Leaves out the messages whose conversation's retention ends first, since they are released.

@@ -100,7 +100,7 @@ pub(crate) fn retain(
     let (head, _) = permit(tx, actor.user(), conversation, Action::SetRetention)?;
     let members = tx.member_set(conversation)?.len();
     check_member_count(requested, members)?;
-    let spares_earlier = tx.ledger.state.since(version::SAFE_DEFAULTS)
+    let spares_earlier = !tx.before(version::SAFE_DEFAULTS)
         && actor.user().is_some()
         && !tx.ledger.by_backend
         && head.kind == ConversationKind::Direct
@@ -160,10 +160,10 @@ fn replace_retention(
     let Released { places, to, former } = record.let_go;
     let former = former.or(record.retention.ttl_ms().map(|ttl_ms| (record.tail, ttl_ms)));
     // If retention was unlimited until now, all stored lifetimes were set by senders, regardless of later settings.
-    let former = former.or(tx.ledger.state.since(version::EVICTION).then_some((0, 0)));
+    let former = former.or((!tx.before(version::EVICTION)).then_some((0, 0)));
     record.let_go = Released { places, to: to.max(first - 1), former };
     if matches!(record.retention, Retention::UntilDelivered { .. })
-        && tx.ledger.state.since(version::DELIVERED_MESSAGES)
+        && !tx.before(version::DELIVERED_MESSAGES)
     {
         metadata::put_value(tx, keys::delivered_to(conversation), Some(&record.gone_to()))?;
     }

@@ -77,7 +77,7 @@ fn queue(store: &impl Lookup) -> Result<Range<u64>, Fault> {
 
 /// Removes records within the entry's budget, and queues the rest.
 pub(crate) fn discard(tx: &mut Tx<'_>, garbage: Garbage) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::GARBAGE_COLLECTION) {
+    if tx.before(version::GARBAGE_COLLECTION) {
         return remove_at_once(tx, &garbage);
     }
     let Some(rest) = remove_some(tx, Pending { garbage, after: Vec::new() })? else {

@@ -130,16 +130,14 @@ pub(crate) fn set_value(
                 let all = tx.metadata_after(settings::keys::all_settings(), &[], MAX_SETTINGS)?;
                 check_size("settings", all.len() + 1, MAX_SETTINGS)?;
             }
-            if existing != value && tx.ledger.state.since(version::CONDITIONS) {
+            if existing != value && !tx.before(version::CONDITIONS) {
                 tx.ledger.state.settings_version += 1;
             }
         }
         MetadataKey::Device(user, device) => {
             tx.device(user, device)?.ok_or(Rejection::NotFound("device".to_owned()))?;
             // The ownership record outlasts the token, which must not fall back to a device that registered it earlier.
-            if let Some(bytes) =
-                value.as_ref().filter(|_| tx.ledger.state.since(version::NOTIFICATIONS))
-            {
+            if let Some(bytes) = value.as_ref().filter(|_| !tx.before(version::NOTIFICATIONS)) {
                 let (token, owner) = push_fingerprints(bytes, user, device);
                 put(
                     tx,
@@ -175,11 +173,11 @@ pub(crate) fn set_value(
 
 /// Removes the record of a subject that is being deleted.
 pub(crate) fn forget(tx: &mut Tx<'_>, key: &MetadataKey) -> Result<(), Fault> {
-    if tx.ledger.state.since(version::METADATA) {
+    if tx.before(version::METADATA) {
+        Ok(())
+    } else {
         notifications::tokens::stamp(tx, key, false)?;
         put(tx, keys::metadata(key), None)
-    } else {
-        Ok(())
     }
 }
 

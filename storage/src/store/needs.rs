@@ -7,7 +7,7 @@ use super::dedup::DedupKeyRef;
 use super::keys;
 use super::lookup::Lookup as _;
 use super::tx::{Head, Tx};
-use crate::command::{Actor, Batch, Command, Condition, Forwarded, Reach};
+use crate::command::{Actor, Batch, Command, Condition, Forwarded, Reach, Sending};
 use crate::conversations::ConversationKind;
 use crate::conversations::create::direct_id;
 use crate::conversations::direct::Direct as _;
@@ -18,8 +18,8 @@ use crate::members::query::MemberLookup;
 use crate::members::rights::Rights as _;
 use crate::members::set::MemberSet;
 use crate::members::{Role, consent};
-use crate::messages::{Extras, PostRequest, Target, endings, send};
-use crate::model::{ClientId, ConversationId, UserId};
+use crate::messages::{Extras, Target, endings, send};
+use crate::model::{ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::receipts::MAX_MEMBERS_TOLD_OF_READS;
 use crate::relations::RelationLookup as _;
@@ -27,36 +27,6 @@ use crate::streams::model::Stage;
 use crate::streams::read::StreamLookup as _;
 use crate::users::query::DeletionLookup as _;
 use crate::{Fault, files, messages, retention, signals, threads, users, version};
-
-/// The fields of a send that decide what it reads.
-struct Sending<'a> {
-    sender: &'a UserId,
-    target: &'a Target,
-    client_id: &'a ClientId,
-    ttl_ms: Option<u64>,
-    extras: Option<&'a Extras>,
-    keeps_unread: bool,
-}
-
-impl<'a> Sending<'a> {
-    fn of(command: &'a Command) -> Option<Self> {
-        let keeps_unread = matches!(command, Command::PostKeepingUnread { .. });
-        let (sender, target, client_id, &ttl_ms, extras) = match command {
-            Command::Send { sender, target, client_id, ttl_ms, .. } => {
-                (sender, target, client_id, ttl_ms, None)
-            }
-            Command::Post { user, client_id, wanted, .. }
-            | Command::PostKeepingUnread { user, client_id, wanted, .. } => {
-                let PostRequest::Message { target, ttl_ms, extras, .. } = wanted else {
-                    return None;
-                };
-                (user, target, client_id, ttl_ms, Some(extras))
-            }
-            _ => return None,
-        };
-        Some(Self { sender, target, client_id, ttl_ms, extras, keeps_unread })
-    }
-}
 
 /// Looks up what a batch needs. It changes only the ledger's memos.
 pub(super) fn look_up(tx: &mut Tx<'_>, batch: &Batch) {
@@ -79,7 +49,7 @@ pub(super) fn look_up(tx: &mut Tx<'_>, batch: &Batch) {
             command = then.as_ref();
         }
         let command = command.unguarded();
-        let Some(sending) = Sending::of(command) else {
+        let Some(sending) = command.sending() else {
             let _ = other_command(tx, command);
             continue;
         };
@@ -124,7 +94,7 @@ fn message(
     if let Ok(true) = tx.is_blocked_in(&id, sender) {
         let _ = tx.mute_reason(&id, ConversationKind::Direct, sender, at_ms);
     }
-    if sending.keeps_unread || tx.ledger.state.since(version::SAFE_DEFAULTS) {
+    if sending.keeps_unread || !tx.before(version::SAFE_DEFAULTS) {
         messages::own_unread::look_up(tx, (sender, &id));
     }
     if sending.extras.is_none() && sending.ttl_ms.is_none() && !id.is_direct() {
@@ -229,12 +199,11 @@ fn other_command(tx: &Tx<'_>, command: &Command) -> Result<(), Fault> {
         Command::RegisterDevice { user, device, .. } => {
             let _ = (tx.device(user, device), tx.user(user), tx.deletion(user));
         }
-        Command::Read { user, conversation, .. } => read_mark(tx, user, conversation, false)?,
         Command::ReadPrivately { user, conversation, .. } => {
             read_mark(tx, user, conversation, true)?;
         }
         Command::CreateConversation { owner, members, .. } => named(tx, Some(owner), members),
-        Command::Create(creation) | Command::CreateGoverned { creation, .. } => {
+        Command::CreateGoverned { creation, .. } => {
             named(tx, Some(&creation.owner), &creation.members);
         }
         Command::AddMembers { actor, conversation, members }

@@ -6,9 +6,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::legacy::NAMES_PER_STEP;
 use crate::limits::GARBAGE_PER_ENTRY;
 use crate::members::MAX_LISTED_MEMBERS;
+use crate::replay::NAMES_PER_STEP;
 use crate::streams::{MAX_SUBSCRIPTIONS, STREAM_BLOCK_EVENTS, STREAM_MEMBERS};
 
 /// A store's thresholds.

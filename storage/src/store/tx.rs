@@ -262,6 +262,11 @@ impl Tx<'_> {
         Ok(self.membership(user, conversation)?.ok_or(Rejection::NotAMember)?)
     }
 
+    /// Whether this entry is [replayed](crate::replay) under a state machine version before that one.
+    pub(crate) fn before(&self, version: u32) -> bool {
+        !self.ledger.state.since(version)
+    }
+
     /// The current logical time for changes and departures; `None` under versions that record none.
     pub(crate) fn logical_time(&self) -> Option<Change> {
         let state = &self.ledger.state;

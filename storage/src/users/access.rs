@@ -92,9 +92,7 @@ pub(crate) fn sign_out(
             revoke_everywhere(tx, user, Some(at_ms))?;
             for (device, _) in tx.devices(user)? {
                 // A linked device has no token that could end.
-                if tx.ledger.state.since(version::SAFE_DEFAULTS)
-                    && wechat::is_linked(tx, user, &device)?
-                {
+                if !tx.before(version::SAFE_DEFAULTS) && wechat::is_linked(tx, user, &device)? {
                     devices::remove(tx, user, &device)?;
                 } else {
                     metadata::forget(tx, &MetadataKey::Device(user.clone(), device))?;
@@ -164,11 +162,11 @@ pub(crate) fn suspend(tx: &mut Tx<'_>, user: &UserId, on: bool) -> Result<Reply,
 /// Makes the user's writes in flight stale; under older versions, everybody's. Call it after the records have changed, since
 /// nodes read the count first.
 pub(crate) fn count_change(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
-    if tx.ledger.state.since(version::OWN_REVOCATIONS) {
+    if tx.before(version::OWN_REVOCATIONS) {
+        tx.ledger.state.settings_version += 1;
+    } else {
         let count = tx.revocations(user)? + 1;
         metadata::put_value(tx, keys::revocations(user), Some(&count))?;
-    } else {
-        tx.ledger.state.settings_version += 1;
     }
     tx.publish_access_change(user);
     Ok(())

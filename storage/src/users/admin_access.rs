@@ -9,7 +9,7 @@ use super::access::{AccessLookup as _, count_change};
 use super::keys;
 use super::query::DeletionLookup as _;
 use crate::Fault;
-use crate::command::{Command, Reply};
+use crate::command::Reply;
 use crate::conversations::direct::Direct as _;
 use crate::model::{DeviceId, UserId};
 use crate::store::View;
@@ -21,24 +21,26 @@ const WHAT: &str = "an administrator's access";
 /// A change that revokes a name's tokens, or admits them again. Stored in the log, so a new variant goes last.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessChange {
-    /// See [`Command::SignOut`].
+    /// Revokes tokens issued up to `at_ms`. A given device is removed; with `None`, all devices only lose their push tokens.
     SignOut { device: Option<DeviceId>, at_ms: u64 },
-    /// See [`Command::Suspend`].
+    /// Keeps a user from connecting, or lets it connect again.
     Suspend(bool),
-    /// See [`Command::DeleteUser`].
+    /// Begins to delete a user, in [steps](crate::command::Command::EraseSteps). Messages that are kept lose its name.
     Delete { keeps_messages: bool },
-    /// See [`Command::RestoreUser`].
+    /// Allows a deleted user's name to be used again.
     Restore,
 }
 
 impl AccessChange {
-    /// The command that changes only the user's own records.
-    pub fn for_user(self, user: UserId) -> Command {
+    /// Changes only the user's own records.
+    fn apply(self, tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> {
         match self {
-            Self::SignOut { device, at_ms } => Command::SignOut { user, device, at_ms },
-            Self::Suspend(on) => Command::Suspend { user, on },
-            Self::Delete { keeps_messages } => Command::DeleteUser { user, keeps_messages },
-            Self::Restore => Command::RestoreUser { user },
+            Self::SignOut { device, at_ms } => {
+                super::access::sign_out(tx, user, device.as_ref(), at_ms)
+            }
+            Self::Suspend(on) => super::access::suspend(tx, user, on),
+            Self::Delete { keeps_messages } => super::delete::delete(tx, user, keeps_messages),
+            Self::Restore => super::delete::restore(tx, user),
         }
     }
 }
@@ -98,7 +100,7 @@ pub(crate) fn change(
     match (tx.decoded(WHAT, &keys::admin_access(user))?, by_admin) {
         (None, false) => separate(tx, user, change),
         (Some(access), true) => change_both(tx, user, change, access),
-        _ => change.for_user(user.clone()).apply(tx),
+        _ => change.apply(tx, user),
     }
 }
 
@@ -107,7 +109,7 @@ fn separate(tx: &mut Tx<'_>, user: &UserId, change: AccessChange) -> Result<Repl
     let before = AdminAccess::of_user(tx, user)?;
     // First, so that a reader who sees the user's change also sees this. Until then it says nothing new.
     metadata::put_value(tx, keys::admin_access(user), Some(&before))?;
-    let result = change.for_user(user.clone()).apply(tx);
+    let result = change.apply(tx, user);
     if AdminAccess::of_user(tx, user)? == before {
         metadata::put(tx, keys::admin_access(user), None)?;
     }
@@ -126,7 +128,7 @@ fn change_both(
     let has_no_user = matches!(change, AccessChange::SignOut { .. } | AccessChange::Suspend(true))
         && !before.is_deleted
         && tx.deletion(user)?.is_some();
-    let reply = if has_no_user { Reply::Done } else { change.for_user(user.clone()).apply(tx)? };
+    let reply = if has_no_user { Reply::Done } else { change.apply(tx, user)? };
     if after != before {
         metadata::put_value(tx, keys::admin_access(user), Some(&after))?;
         count_change(tx, user)?;

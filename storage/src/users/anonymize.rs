@@ -33,7 +33,7 @@ pub(super) fn next_messages(
         if new == old {
             continue;
         }
-        if tx.ledger.state.since(version::METERED_DELETION) {
+        if !tx.before(version::METERED_DELETION) {
             work += size(&old) / ERASE_WORK_BYTES;
         }
         let is_newly_recalled = new.is_recalled() && !old.is_recalled();
@@ -45,7 +45,7 @@ pub(super) fn next_messages(
         }
         // Devices are notified as for any other recall.
         let is_notified = is_newly_recalled
-            && tx.ledger.state.since(version::FULL_DELETION)
+            && !tx.before(version::FULL_DELETION)
             && old.seq > head.gone_to
             && head.lifetimes.end_of(&old).is_none_or(|(ends_ms, _)| shown_ms < ends_ms);
         if is_notified {

@@ -29,7 +29,7 @@ use crate::store::{MetadataKey, metadata};
 use crate::webhooks::feed;
 use crate::wechat::Link;
 use crate::{
-    Fault, bots, codec, devices, files, governance, legacy, members, presence, profiles, relations,
+    Fault, bots, codec, devices, files, governance, members, presence, profiles, relations, replay,
     version, wechat,
 };
 
@@ -41,7 +41,7 @@ pub(crate) fn check_not_deleted<'a>(
     tx: &Tx<'_>,
     users: impl IntoIterator<Item = &'a UserId>,
 ) -> Result<(), Refusal> {
-    if tx.ledger.state.since(version::USER_DELETION) {
+    if !tx.before(version::USER_DELETION) {
         for user in users {
             if tx.deletion(user)?.is_some() {
                 return Err(Rejection::NotFound("user".to_owned()).into());
@@ -108,7 +108,7 @@ pub(crate) fn delete(
     for id in feed::remove_user_webhooks(tx, user) {
         feed::forget_webhook(tx, id)?;
     }
-    if tx.ledger.state.since(version::SIGN_OUT) {
+    if !tx.before(version::SIGN_OUT) {
         metadata::forget_all(tx, bots::keys::answered_by(user))?;
         access::revoke_everywhere(tx, user, None)?;
     }
@@ -131,12 +131,12 @@ pub(crate) fn begin(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
 
 /// Makes a deleted user's name usable again.
 pub(crate) fn restore(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> {
-    let deletion = tx.deletion(user)?.filter(|_| tx.ledger.state.since(version::FULL_DELETION));
+    let deletion = tx.deletion(user)?.filter(|_| !tx.before(version::FULL_DELETION));
     if deletion.as_ref().is_some_and(|deletion| deletion.successor == *user) {
         let reason = "this name stands for a deleted user, and is not given to anybody";
         return Err(Rejection::BadRequest(reason.to_owned()).into());
     }
-    if tx.erasing(user)?.is_some() || deletion.is_some() && legacy::traces::are_missing(tx)? {
+    if tx.erasing(user)?.is_some() || deletion.is_some() && replay::traces::are_missing(tx)? {
         return Err(Rejection::BadRequest("this user is still being deleted".to_owned()).into());
     }
     if let Some(Deletion { at_ms, successor, .. }) = deletion {
@@ -144,7 +144,7 @@ pub(crate) fn restore(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> 
         let reuse = Reuse { deleted_at_ms: at_ms, successor, first_request };
         metadata::put(tx, keys::reuse(user), Some(codec::encode(&reuse).into()))?;
         // The deleted user's commands that are still under way must not act as the new one.
-        if tx.ledger.state.since(version::PERMISSIONS) {
+        if !tx.before(version::PERMISSIONS) {
             access::count_change(tx, user)?;
         }
     }
@@ -192,9 +192,10 @@ fn leave_next_conversation(
     let Some((conversation, _)) = tx.memberships(user, after, 1)?.pop() else {
         return Ok((Some(next_messages_step(tx, user, None)?), 0));
     };
-    let next = match tx.ledger.state.since(version::FULL_DELETION) {
-        true => Erasing::Leaving(conversation.clone()),
-        false => Erasing::Conversations,
+    let next = if tx.before(version::FULL_DELETION) {
+        Erasing::Conversations
+    } else {
+        Erasing::Leaving(conversation.clone())
     };
     let departing = BTreeSet::from([user.clone()]);
     let others = tx.member_set(&conversation)?.len() - 1;
@@ -250,7 +251,7 @@ fn anonymize_messages(
             anonymize::next_messages(tx, (user, deletion), (&conversation, &head), seq)?;
         // Stop at the current tail: later messages are not the user's, and a busy conversation must not stall
         // the deletion.
-        if next <= head.tail || !tx.ledger.state.since(version::FULL_DELETION) {
+        if next <= head.tail || tx.before(version::FULL_DELETION) {
             return Ok((Some(Erasing::Messages(conversation, next)), work));
         }
         return Ok((Some(finish_conversation(tx, user, &conversation)?), work));
@@ -322,10 +323,10 @@ fn remove_remaining_data(
         trim::remove_before(tx, user, record.head, first)?;
         return Ok((Some(Erasing::Queue), (first - record.head) as usize));
     }
-    if legacy::traces::are_missing(tx)? {
+    if replay::traces::are_missing(tx)? {
         return Ok((Some(Erasing::Queue), ERASE_WORK as usize));
     }
-    if tx.ledger.state.since(version::DIRECTORY) {
+    if !tx.before(version::DIRECTORY) {
         profiles::before_change(tx, user, None)?;
         metadata::put(tx, presence::keys::last_seen(user), None)?;
         tx.write(|to| to.emit(Effect::Noted { about: MetadataKey::User(user.clone()) }));

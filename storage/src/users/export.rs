@@ -1,6 +1,6 @@
 //! Exports everything that a user wrote, in its current and former conversations.
 //!
-//! Version 1 recorded no departures. Until the [migration](crate::legacy::traces) has finished, every group and channel
+//! Version 1 recorded no departures. Until the [migration](crate::replay::traces) has finished, every group and channel
 //! is read.
 
 use std::ops::Range;

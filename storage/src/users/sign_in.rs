@@ -60,7 +60,7 @@ fn bindings_since_key() -> Vec<u8> {
 
 /// Records the time from which on every account that connects is bound, when that version is activated.
 pub(crate) fn begin_bindings(tx: &mut Tx<'_>, activated: u32) -> Result<(), Fault> {
-    if activated < version::SAFE_DEFAULTS || tx.ledger.state.since(version::SAFE_DEFAULTS) {
+    if activated < version::SAFE_DEFAULTS || !tx.before(version::SAFE_DEFAULTS) {
         return Ok(());
     }
     let now_ms = tx.now_ms();

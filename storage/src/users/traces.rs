@@ -20,7 +20,7 @@ pub(crate) fn set(
     trace: &Trace,
     exists: bool,
 ) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::FULL_DELETION) {
+    if tx.before(version::FULL_DELETION) {
         return Ok(());
     }
     metadata::put(tx, keys::trace(user, trace), exists.then(|| codec::encode(trace).into()))

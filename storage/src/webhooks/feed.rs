@@ -121,10 +121,7 @@ pub(crate) fn set_retention(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<R
 fn apply_retention(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault> {
     let enables_feed = kept.is_some() && tx.ledger.state.feed.kept.is_none();
     // A sample shows that a disabled feed once had a queue, even if it was enabled and disabled in one entry.
-    if enables_feed
-        && tx.ledger.state.since(version::CONDITIONS)
-        && tx.ledger.state.feed.samples.is_empty()
-    {
+    if enables_feed && !tx.before(version::CONDITIONS) && tx.ledger.state.feed.samples.is_empty() {
         let (next, now_ms) =
             (queue_record(tx, &UserId::feed())?.tail + 1, tx.ledger.state.settled_ms());
         tx.ledger.state.feed_mut().record_sample(next, now_ms);
@@ -154,7 +151,7 @@ pub(crate) fn set_webhook(
     after: Option<u64>,
 ) -> Result<Reply, Refusal> {
     check_settings(&settings)?;
-    if tx.ledger.state.since(version::CONDITIONS) {
+    if !tx.before(version::CONDITIONS) {
         users::delete::check_not_deleted(tx, &settings.user)?;
     }
     let UserRecord { tail, .. } = queue_record(tx, &settings.queue())?;
@@ -277,7 +274,7 @@ pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
     let first = feed.first_kept(record, now_ms).min(record.head + TRIM_STEP);
     if first == record.head + TRIM_STEP || feed.kept.is_none() && first > record.head {
         trim::remove_before(tx, &owner, record.head, first)?;
-    } else if feed.kept.is_none() && !tx.ledger.state.since(version::CONDITIONS) {
+    } else if feed.kept.is_none() && tx.before(version::CONDITIONS) {
         tx.ledger.state.feed_mut().samples.clear();
     }
     if tx.ledger.state.feed.is_sample_due(now_ms) {
@@ -288,7 +285,7 @@ pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
 
 /// Removes a deleted webhook's records. Its replied ranges remain, in case the name is reused.
 pub(crate) fn forget_webhook(tx: &mut Tx<'_>, id: WebhookId) -> Result<(), Fault> {
-    if !tx.ledger.state.since(version::BOT_REPLIES) {
+    if tx.before(version::BOT_REPLIES) {
         return Ok(());
     }
     metadata::forget(tx, &MetadataKey::Webhook(id.clone()))?;

@@ -14,7 +14,7 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{
-    Actor, Attempt, Batch, Command, Condition, Forwarded, Ground, Pipelined,
+    Actor, Attempt, Batch, Command, Condition, Forwarded, Ground, Pipelined, Retired,
 };
 use roost_storage::conversations::{ConversationKind, ConversationUpdate, Who};
 use roost_storage::devices::DeviceKind;
@@ -49,9 +49,11 @@ impl Vectors {
 
 /// Adds a vector for each variant of an enum; leaving one out does not compile.
 macro_rules! variants {
-    ($vectors:ident, $enum:ident { $($variant:ident: $value:expr),* $(,)? }) => {{
+    (@pattern $enum:ident $variant:ident) => { $enum::$variant { .. } };
+    (@pattern $enum:ident $variant:ident $table:ident) => { $enum::$table($table::$variant { .. }) };
+    ($vectors:ident, $enum:ident { $($variant:ident $(in $table:ident)?: $value:expr),* $(,)? }) => {{
         fn name(value: &$enum) -> &'static str {
-            match value { $($enum::$variant { .. } => stringify!($variant)),* }
+            match value { $(variants!(@pattern $enum $variant $($table)?) => stringify!($variant)),* }
         }
         for (variant, value) in [$((stringify!($variant), $value)),*] {
             assert_eq!(name(&value), variant);
@@ -103,7 +105,7 @@ fn commands(vectors: &mut Vectors) {
                 attempt: Attempt(1),
                 revision: Revision::Recall,
             },
-            Read: Command::Read { user: user("bob"), conversation: group(), seq: 41 },
+            Read in Retired: Command::Retired(Retired::Read { user: user("bob"), conversation: group(), seq: 41 }),
             RemoveDevice: Command::RemoveDevice { user: user("bob"), device: device() },
             Expire: Command::Expire { conversation: group(), first: 7, last: 300 },
             Rules: Command::Rules { version: 2 },
@@ -113,12 +115,12 @@ fn commands(vectors: &mut Vectors) {
             Feed: Command::Feed { kept: Some(FeedKept { ms: 60_000, events: 300 }) },
             SetWebhook: Command::SetWebhook { id: webhook(), settings: settings(), after: Some(7) },
             RemoveWebhook: Command::RemoveWebhook { id: webhook() },
-            Deliver: Command::Deliver {
+            Deliver in Retired: Command::Retired(Retired::Deliver {
                 id: webhook(),
                 taken: 7,
                 next: 300,
                 answers: vec![answer()]
-            },
+            }),
             Note: Command::Note {
                 about: MetadataKey::Device(user("bob"), device()),
                 value: Some(Bytes::from_static(b"ho")),
@@ -141,7 +143,7 @@ fn commands(vectors: &mut Vectors) {
                 reaction: "+1".into(),
                 on: true,
             },
-            Describe: Command::Describe {
+            Describe in Retired: Command::Retired(Retired::Describe {
                 actor: Actor::Admin,
                 conversation: group(),
                 version: Some(3),
@@ -151,7 +153,7 @@ fn commands(vectors: &mut Vectors) {
                     data: Some([("color".into(), "red".into())].into()),
                     terms: terms(),
                 },
-            },
+            }),
             SetRole: Command::SetRole {
                 actor: Actor::User(user("alice")),
                 conversation: group(),
@@ -175,22 +177,22 @@ fn commands(vectors: &mut Vectors) {
                 wanted: MuteOrBan::Muted { until_ms: 1_760_000_000_000 },
             },
             Pin: Command::Pin { actor: Actor::Admin, conversation: group(), seq: 7, on: true },
-            Trim: Command::Trim { user: user("bob"), head: 300 },
+            Trim in Retired: Command::Retired(Retired::Trim { user: user("bob"), head: 300 }),
             Retain: Command::Retain {
                 actor: Actor::Admin,
                 conversation: group(),
                 retention: Retention::UntilDelivered { ttl_ms: 60_000 },
             },
-            Release: Command::Release { conversation: group(), to: 300 },
-            DeleteUser: Command::DeleteUser { user: user("bob"), keeps_messages: true },
+            Release in Retired: Command::Retired(Retired::Release { conversation: group(), to: 300 }),
+            DeleteUser in Retired: Command::Retired(Retired::DeleteUser { user: user("bob"), keeps_messages: true }),
             RestoreUser: Command::RestoreUser { user: user("bob") },
-            Erase: Command::Erase { user: user("bob") },
+            Erase in Retired: Command::Retired(Retired::Erase { user: user("bob") }),
             ReleaseDue: Command::ReleaseDue { conversation: group(), to: 300 },
             TrimDue: Command::TrimDue { user: user("bob"), head: 300 },
             SetEviction: Command::SetEviction { enabled: Some(true), min_age_ms: Some(60_000) },
             Evict: Command::Evict { version: 7, step: EvictStep::Finish },
             EraseSteps: Command::EraseSteps { user: user("bob"), work: 300 },
-            IndexUsers: Command::IndexUsers {
+            IndexUsers in Retired: Command::Retired(Retired::IndexUsers {
                 found: [
                     Trace::Wrote(group()),
                     Trace::Banned(group()),
@@ -199,7 +201,7 @@ fn commands(vectors: &mut Vectors) {
                 .map(|trace| (user("bob"), trace))
                 .into(),
                 done: true,
-            },
+            }),
             Wish: Command::Wish {
                 user: user("bob"),
                 conversation: group(),
@@ -212,8 +214,8 @@ fn commands(vectors: &mut Vectors) {
                 },
             },
             If: application::send().only_if(Condition::Settings(300)),
-            SignOut: Command::SignOut { user: user("bob"), device: Some(device()), at_ms: 300 },
-            Suspend: Command::Suspend { user: user("bob"), on: true },
+            SignOut in Retired: Command::Retired(Retired::SignOut { user: user("bob"), device: Some(device()), at_ms: 300 }),
+            Suspend in Retired: Command::Retired(Retired::Suspend { user: user("bob"), on: true }),
             NotifyOfMentions: Command::NotifyOfMentions {
                 user: user("bob"),
                 conversation: group()
@@ -233,11 +235,11 @@ fn commands(vectors: &mut Vectors) {
                 conversation: group(),
                 seq: 41
             },
-            BeginFile: Command::BeginFile {
+            BeginFile in Retired: Command::Retired(Retired::BeginFile {
                 owner: user("bob"),
                 upload: Box::new(files::upload()),
                 quota: 1 << 30
-            },
+            }),
             AddParts: files::add_parts(),
             CancelFile: Command::CancelFile { owner: user("bob"), id: files::ID },
             SetProfile: Command::SetProfile {
@@ -247,14 +249,14 @@ fn commands(vectors: &mut Vectors) {
             },
             EndDelivered: Command::EndDelivered { messages: vec![(group(), 300)] },
             DropFiles: Command::DropFiles { files: vec![files::ID] },
-            Create: application::create(),
-            Amend: application::amend(),
+            Create in Retired: application::create(),
+            Amend in Retired: application::amend(),
             Join: Command::Join { user: user("bob"), conversation: group() },
             Report: application::report(),
             CloseReport: Command::CloseReport(300),
             ExpireReports: Command::ExpireReports,
             Seen: Command::Seen(members()),
-            IndexNames: Command::IndexNames,
+            IndexNames in Retired: Command::Retired(Retired::IndexNames),
             Link: application::link(),
             Forwarded: Command::Forwarded(Forwarded::new(u64::MAX, 300, 2..7)),
             Restored: Command::Restored(1 << 40),
@@ -268,7 +270,7 @@ fn commands(vectors: &mut Vectors) {
             PostKeepingUnread: application::post_keeping_unread(),
             Import: Command::Import(imports::cancel()),
             Bucket: Command::Bucket(roost_storage::files::bucket::BucketCommand::Index),
-            IndexExpiry: Command::IndexExpiry,
+            IndexExpiry in Retired: Command::Retired(Retired::IndexExpiry),
             Pipelined: Command::Pipelined(Pipelined::new(Forwarded::new(9, 8, 2..7), 4, 3)),
             ChangeAccess: records::change_access(),
             SetLimits: Command::SetLimits { user: user("bob"), limits: Some("{}".into()) },

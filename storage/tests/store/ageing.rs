@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use roost_generator::Rng;
-use roost_storage::command::{Batch, Command, Reply};
+use roost_storage::command::{Batch, Command, Reply, Retired};
 use roost_storage::engine::Engine;
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::engine::fjall::testing::BlobEngine;
@@ -291,7 +291,10 @@ fn simulate(
         }
         let (_, who, _) = &day[day.len() / 2];
         if number % 7 == 0 && node.deleted_users.insert(who.clone()) {
-            node.delete(who, Command::DeleteUser { user: user(who), keeps_messages: false });
+            node.delete(
+                who,
+                Command::Retired(Retired::DeleteUser { user: user(who), keeps_messages: false }),
+            );
         }
         node.pass_time(end_ms);
         node.run_jobs();

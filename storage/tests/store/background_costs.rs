@@ -7,7 +7,7 @@
 //! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use roost_storage::Fault;
-use roost_storage::command::{Actor, Command};
+use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::files::FileSearch;
 use roost_storage::limits::GARBAGE_PER_ENTRY;
 use roost_storage::members::{MAX_MEMBERS_TOLD_OF_CHANGES, Role};
@@ -160,7 +160,13 @@ fn reactions_are_removed_in_steps_however_their_message_is_removed() {
         (None, vec![recall("ann", GROUP, 1, "recall")]),
         (None, vec![delete(GROUP)]),
         (None, vec![retain]),
-        (None, vec![Command::DeleteUser { user: user("ann"), keeps_messages: false }]),
+        (
+            None,
+            vec![Command::Retired(Retired::DeleteUser {
+                user: user("ann"),
+                keeps_messages: false,
+            })],
+        ),
         (None, start_eviction()),
         (Some(5), Vec::new()),
     ] {
@@ -187,7 +193,7 @@ fn reactions_are_removed_in_steps_however_their_message_is_removed() {
             };
             apply_all(node, [post].into_iter().chain((0..size).map(react)));
             // Each reaction added an item to Ann's queue. Another scenario covers long queues.
-            let trim = Command::Trim { user: user("ann"), head: u64::MAX };
+            let trim = Command::Retired(Retired::Trim { user: user("ann"), head: u64::MAX });
             apply_all(node, std::iter::repeat_n(trim, size / 1_000));
         };
         let after = assert_bounded_cost(MAX_MEMBERS_TOLD_OF_CHANGES + 1_000, fill, &cause);
@@ -207,10 +213,8 @@ fn former_members_of_a_small_group_are_removed_in_steps() {
 
 #[test]
 fn superseded_device_sign_outs_are_removed_in_steps() {
-    let sign_out = |name: Option<&str>, at_ms| Command::SignOut {
-        user: user("ann"),
-        device: name.map(device),
-        at_ms,
+    let sign_out = |name: Option<&str>, at_ms| {
+        Command::Retired(Retired::SignOut { user: user("ann"), device: name.map(device), at_ms })
     };
     let fill =
         |node: &mut Node, size| apply_all(node, (0..size).map(|n| sign_out(Some(&member(n)), 5)));

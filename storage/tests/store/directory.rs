@@ -2,7 +2,7 @@
 //!
 //! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Command};
+use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::conversations::{ConversationUpdate, LISTED_PER_PAGE, Listing, Prefix};
 use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 use roost_storage::version;
@@ -19,7 +19,8 @@ fn name_user(node: &mut Node, who: &str, name: &str) {
 fn name_group(node: &mut Node, id: &str, name: &str) {
     let wanted = ConversationUpdate { name: Some(name.into()), ..ConversationUpdate::default() };
     let (actor, conversation) = (Actor::Admin, conversation(id));
-    node.run(Command::Describe { actor, conversation, version: None, wanted }).unwrap();
+    node.run(Command::Retired(Retired::Describe { actor, conversation, version: None, wanted }))
+        .unwrap();
 }
 
 /// The IDs on all pages of a list, and how many each page had.
@@ -61,10 +62,10 @@ fn older_names_are_indexed_while_renames_and_deletions_continue() {
 
     // The first ones change behind the job, and the last ones ahead of it.
     let (renamed, deleted) = ([0, count - 1], [1, count - 2]);
-    node.run(Command::IndexNames).unwrap();
+    node.run(Command::Retired(Retired::IndexNames)).unwrap();
     renamed.iter().for_each(|n| name_group(&mut node, &groups[*n], &format!("New {n:04}")));
     deleted.iter().for_each(|n| drop(node.run(delete(&groups[*n])).unwrap()));
-    (0..4).for_each(|_| drop(node.run(Command::IndexNames).unwrap()));
+    (0..4).for_each(|_| drop(node.run(Command::Retired(Retired::IndexNames)).unwrap()));
     assert_eq!(users_by(&node, Prefix::Name("")), people[..SMALL.names_per_step]);
     renamed.iter().for_each(|n| name_user(&mut node, &people[*n], &format!("New {n:04}")));
     deleted.iter().for_each(|n| delete_user(&mut node, &people[*n], true));
@@ -72,7 +73,7 @@ fn older_names_are_indexed_while_renames_and_deletions_continue() {
     node.reopen();
     for _ in 0..3 {
         assert!(!is_indexed(&node));
-        node.run(Command::IndexNames).unwrap();
+        node.run(Command::Retired(Retired::IndexNames)).unwrap();
     }
     assert!(is_indexed(&node));
 

@@ -3,7 +3,7 @@
 //!
 //! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
-use roost_storage::command::{Actor, Command, Reply};
+use roost_storage::command::{Actor, Command, Reply, Retired};
 use roost_storage::limits::MAX_TRIMS;
 use roost_storage::messages::HistoryRange;
 use roost_storage::model::{DeviceId, UserId};
@@ -200,7 +200,13 @@ fn a_delivered_message_waits_for_active_webhooks() {
         let tail = node.store.queue_bounds(&UserId::feed()).unwrap().tail;
         for taken in [0, tail] {
             let id = "archive".parse().unwrap();
-            node.run(Command::Deliver { id, taken, next: tail, answers: Vec::new() }).unwrap();
+            node.run(Command::Retired(Retired::Deliver {
+                id,
+                taken,
+                next: tail,
+                answers: Vec::new(),
+            }))
+            .unwrap();
         }
         purge_due_messages(&mut node, 0);
         assert_eq!(visible_seqs(&node, &id), [0; 0]);

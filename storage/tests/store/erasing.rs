@@ -2,7 +2,7 @@
 //!
 //! Terminology: `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Command, Rejection, Reply};
+use roost_storage::command::{Actor, Command, Rejection, Reply, Retired};
 use roost_storage::messages::HistoryRange;
 use roost_storage::model::UserId;
 use roost_storage::queues::QueueBounds;
@@ -19,9 +19,9 @@ pub(crate) fn new_node() -> Node {
 }
 
 pub(crate) fn delete_user(node: &mut Node, who: &str, keeps_messages: bool) {
-    node.run(Command::DeleteUser { user: user(who), keeps_messages }).unwrap();
+    node.run(Command::Retired(Retired::DeleteUser { user: user(who), keeps_messages })).unwrap();
     for _ in 0..1_000 {
-        if node.run(Command::Erase { user: user(who) }) == Ok(Reply::Deleted) {
+        if node.run(Command::Retired(Retired::Erase { user: user(who) })) == Ok(Reply::Deleted) {
             return;
         }
     }
@@ -149,14 +149,15 @@ fn a_deletion_resumes_where_it_stopped() {
         let id = node.group("alice", &["bob"]);
         node.run(send("alice", &id, &id, "hi")).unwrap();
     }
-    node.run(Command::DeleteUser { user: user("alice"), keeps_messages: false }).unwrap();
+    node.run(Command::Retired(Retired::DeleteUser { user: user("alice"), keeps_messages: false }))
+        .unwrap();
     let restore = Command::RestoreUser { user: user("alice") };
     assert!(
         matches!(node.run(restore), Err(Rejection::BadRequest(_))),
         "the deletion is still running"
     );
     let mut steps = 0;
-    while node.run(Command::Erase { user: user("alice") }) == Ok(Reply::Done) {
+    while node.run(Command::Retired(Retired::Erase { user: user("alice") })) == Ok(Reply::Done) {
         steps += 1;
         node.reopen();
         let pending = node.store.view(|view| view.being_deleted(9)).unwrap();
@@ -186,7 +187,8 @@ fn sends_by_and_to_a_user_are_refused_as_soon_as_its_deletion_begins() {
     let id = node.group("alice", &["bob"]);
     let (direct, ..) = crate::commands::sent(node.run(send_to("bob", "alice", "1", "hi")));
     node.run(send("alice", &id, "1", "hi")).unwrap();
-    node.run(Command::DeleteUser { user: user("alice"), keeps_messages: true }).unwrap();
+    node.run(Command::Retired(Retired::DeleteUser { user: user("alice"), keeps_messages: true }))
+        .unwrap();
     for _ in 0..2 {
         for command in [
             send("alice", &id, "2", "still here"),
@@ -230,7 +232,8 @@ fn one_command_of_a_deletion_writes_a_bounded_number_of_references() {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     node.run(add(Actor::Admin, &id, &names)).unwrap();
     node.apply_at(0, (0..100).map(|n| send("alice", &id, &n.to_string(), "x")).collect());
-    node.run(Command::DeleteUser { user: user("alice"), keeps_messages: false }).unwrap();
+    node.run(Command::Retired(Retired::DeleteUser { user: user("alice"), keeps_messages: false }))
+        .unwrap();
     let steps = Command::EraseSteps { user: user("alice"), work: u32::MAX };
     let mut before = node.store.counts().references;
     while node.run(steps.clone()) == Ok(Reply::Done) {
@@ -256,7 +259,8 @@ fn one_command_takes_a_user_out_of_many_small_conversations() {
             node.store.checkpoint().unwrap();
         }
     }
-    node.run(Command::DeleteUser { user: user("shop"), keeps_messages: true }).unwrap();
+    node.run(Command::Retired(Retired::DeleteUser { user: user("shop"), keeps_messages: true }))
+        .unwrap();
     let commands = finish_deletions(&mut node);
     assert!(commands <= 10, "{commands}");
     assert_eq!(exported_count(&node, "shop"), 0);
@@ -272,9 +276,10 @@ fn a_deletion_ends_though_others_write_between_all_its_steps() {
     let alice_messages =
         (0..ERASED_PER_COMMAND + 9).map(|n| send("alice", &id, &n.to_string(), "hers"));
     node.apply_at(0, alice_messages.collect());
-    node.run(Command::DeleteUser { user: user("alice"), keeps_messages: false }).unwrap();
+    node.run(Command::Retired(Retired::DeleteUser { user: user("alice"), keeps_messages: false }))
+        .unwrap();
     let mut steps = 0;
-    while node.run(Command::Erase { user: user("alice") }) == Ok(Reply::Done) {
+    while node.run(Command::Retired(Retired::Erase { user: user("alice") })) == Ok(Reply::Done) {
         steps += 1;
         assert!(steps < 20);
         node.run(send("bob", &id, &steps.to_string(), "his")).unwrap();
@@ -289,7 +294,8 @@ fn a_step_of_a_deletion_rewrites_about_a_megabyte_at_most() {
     for n in 0..60 {
         node.run(send("alice", &id, &n.to_string(), &"x".repeat(60_000))).unwrap();
     }
-    node.run(Command::DeleteUser { user: user("alice"), keeps_messages: true }).unwrap();
+    node.run(Command::Retired(Retired::DeleteUser { user: user("alice"), keeps_messages: true }))
+        .unwrap();
     node.run(Command::EraseSteps { user: user("alice"), work: ERASE_WORK }).unwrap();
     let rewritten = visible_messages(&node, &id).iter().filter(|(who, _)| who != "alice").count();
     assert_eq!(rewritten, 18);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use roost_storage::command::{Actor, Command};
+use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::engine::fjall::testing::visit_contents;
 use roost_storage::messages::HistoryRange;
@@ -151,17 +151,21 @@ fn the_index_gets_older_messages_across_restarts_and_loses_each_entry_with_its_c
         node.run(activate_version(version::EXPIRY_INDEX)).unwrap();
         assert_eq!(advance(&mut Stage::default(), &node, 0), Some(Obstacle::Upgrade));
         node.run(with_lifetime(send("ann", &ids[0], "empty", ""), 900_000)).unwrap();
-        node.run(Command::IndexExpiry).unwrap();
+        node.run(Command::Retired(Retired::IndexExpiry)).unwrap();
         node.store.checkpoint().unwrap();
         node.reopen();
         let mut node = node.clone_by_snapshot(engine());
-        (0..2).for_each(|_| drop(node.run(Command::IndexExpiry).unwrap()));
+        (0..2).for_each(|_| drop(node.run(Command::Retired(Retired::IndexExpiry)).unwrap()));
         assert_eq!(index_entries(&node), 1_201);
 
         node.run(recall("ann", &ids[1], 1, "recall")).unwrap();
         node.run(delete(&ids[2])).unwrap();
         node.run(retain_for(&ids[3], 1_000)).unwrap();
-        node.run(Command::DeleteUser { user: user("bob"), keeps_messages: false }).unwrap();
+        node.run(Command::Retired(Retired::DeleteUser {
+            user: user("bob"),
+            keeps_messages: false,
+        }))
+        .unwrap();
         run_jobs(&mut node, 100_000);
         assert_eq!(index_entries(&node), 1_201 - 1 - 300 - 300 - 150);
         run_jobs(&mut node, 900_000 + EXPIRED_KEPT_MS);
@@ -211,7 +215,7 @@ fn a_pass_waits_for_pending_deletions_and_then_leaves_only_what_is_kept() {
     let changes = vec![
         recall("ann", &kept, 1, "recall"),
         edit("ann", &kept, 2, "edit", &mark(120)),
-        Command::DeleteUser { user: user("bob"), keeps_messages: false },
+        Command::Retired(Retired::DeleteUser { user: user("bob"), keeps_messages: false }),
     ];
     for commands in [changes, vec![delete(&deleted)], vec![retain_for(&retained, 400_000)]] {
         assert!(node.apply_at(500_000, commands).outcomes.iter().all(Result::is_ok));
@@ -257,7 +261,11 @@ fn unused_reactions_are_erased_also_from_before_the_upgrade() {
         node.store.checkpoint().unwrap();
         assert_eq!(marks_in(folder.path()), [1, 2, number, number + 1].into());
         node.run(react("ann", &id, 1, &mark(number), false)).unwrap();
-        node.run(Command::DeleteUser { user: user(deleted), keeps_messages: true }).unwrap();
+        node.run(Command::Retired(Retired::DeleteUser {
+            user: user(deleted),
+            keeps_messages: true,
+        }))
+        .unwrap();
         run_jobs(&mut node, 0);
         node.run(activate_version(version::REACTION_ERASURE)).unwrap();
         erase_reactions(&mut node);

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use roost_storage::bots::{Answer, MAX_ANSWERS};
-use roost_storage::command::{Command, Outcome, Rejection, Reply};
+use roost_storage::command::{Command, Outcome, Rejection, Reply, Retired};
 use roost_storage::engine::Engine;
 use roost_storage::messages::Target;
 use roost_storage::model::{ClientId, UserId, WebhookId};
@@ -157,7 +157,7 @@ fn deliver(name: &str, taken: u64, next: u64, answers: &[&str]) -> Command {
         content_type: None,
         ttl_ms: None,
     });
-    Command::Deliver { id: id(name), taken, next, answers: answers.collect() }
+    Command::Retired(Retired::Deliver { id: id(name), taken, next, answers: answers.collect() })
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn a_bots_reply_is_sent_once_despite_retries() {
     assert_eq!(messages(&node), 5, "replies to an acknowledged call are dropped");
 
     let mut one_is_wrong = deliver("bot", start + 3, start + 3, &["bot", "alice"]);
-    if let Command::Deliver { answers, .. } = &mut one_is_wrong {
+    if let Command::Retired(Retired::Deliver { answers, .. }) = &mut one_is_wrong {
         answers[0].target = Target::Conversation(conversation("g-0-9"));
     }
     assert_eq!(

@@ -2,7 +2,7 @@
 //!
 //! Terminology: `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Attempt, Command, Rejection};
+use roost_storage::command::{Actor, Attempt, Command, Rejection, Retired};
 use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, Stage};
 use roost_storage::files::*;
 use roost_storage::messages::{Extras, PostRequest, Target};
@@ -32,7 +32,11 @@ pub(crate) fn upload(number: u32) -> Box<Upload> {
 pub(crate) fn upload_files(node: &mut Node, numbers: std::ops::Range<u32>) {
     let commands = numbers.flat_map(|n| {
         [
-            Command::BeginFile { owner: user("ann"), upload: upload(n), quota: u64::MAX },
+            Command::Retired(Retired::BeginFile {
+                owner: user("ann"),
+                upload: upload(n),
+                quota: u64::MAX,
+            }),
             Command::AddParts { id: id(n), offset: 0, first: 0, parts: vec![Part::of(b"a", 0)] },
         ]
     });
@@ -152,8 +156,15 @@ fn running_backups_at_their_limit_stop_neither_renewals_nor_the_log() {
 #[test]
 fn an_attempt_that_newer_ones_replaced_neither_commits_nor_ends_the_upload() {
     let (mut node, id) = (node_at_version(version::NEWEST), id(0));
-    node.run_at(1, Command::BeginFile { owner: user("ann"), upload: upload(0), quota: u64::MAX })
-        .unwrap();
+    node.run_at(
+        1,
+        Command::Retired(Retired::BeginFile {
+            owner: user("ann"),
+            upload: upload(0),
+            quota: u64::MAX,
+        }),
+    )
+    .unwrap();
     for attempt in 0..=MAX_UPLOAD_ATTEMPTS as u64 {
         node.run_at(1, Command::File(FileCommand::Admit { id, attempt })).unwrap();
     }

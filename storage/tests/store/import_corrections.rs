@@ -1,7 +1,7 @@
 //! Tests that commands which replace an import check their preconditions when applied, including
 //! after a restart or snapshot.
 
-use roost_storage::command::{Command, Outcome, Rejection, Reply};
+use roost_storage::command::{Command, Outcome, Rejection, Reply, Retired};
 use roost_storage::imports::*;
 use roost_storage::version::{CHECKED_DISCARDS, CHECKED_REMOVALS, IMPORT_CORRECTIONS};
 
@@ -97,7 +97,7 @@ fn a_restriction_needs_its_version_is_imported_once_and_deletes_nobody() {
             node.store.view(|view| view.access(&user("ann"))).unwrap().suspended_at_ms.is_some(),
             is_suspended
         );
-        node.run(Command::Suspend { user: user("ann"), on: false }).unwrap();
+        node.run(Command::Retired(Retired::Suspend { user: user("ann"), on: false })).unwrap();
     }
     for (name, restriction) in [
         ("gone", Restriction::Deletion { at_ms: 1 }),
@@ -140,7 +140,8 @@ fn an_import_is_not_discarded_if_a_user_was_deleted_since_the_check() {
         let checked = node.store.id_counter();
         assert_eq!(run(&mut node, discard(checked)), Err(Rejection::NotYet(CHECKED_DISCARDS)));
         node.run(activate_version(CHECKED_DISCARDS)).unwrap();
-        node.run(Command::DeleteUser { user: user("ann"), keeps_messages: true }).unwrap();
+        node.run(Command::Retired(Retired::DeleteUser { user: user("ann"), keeps_messages: true }))
+            .unwrap();
         node.store.checkpoint().unwrap();
         node.reopen();
         for mut node in [node.clone_by_snapshot(engine()), node] {

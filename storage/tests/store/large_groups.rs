@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use roost_storage::command::{Actor, Command, Rejection, Reply};
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::legacy::MAX_MEMBERS_WITHOUT_STREAMS;
 use roost_storage::members::{MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES, Role};
 use roost_storage::model::UserId;
+use roost_storage::replay::MAX_MEMBERS_WITHOUT_STREAMS;
 use roost_storage::version;
 
 use crate::support::*;

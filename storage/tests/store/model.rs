@@ -55,7 +55,7 @@ use self::metadata::Metadata;
 pub(crate) use self::rejections::kind;
 use self::rejections::{bad_request, forbidden, no_conversation, too_large, unsupported_version};
 use self::retries::DedupRecord;
-use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply};
+use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Retired};
 use roost_storage::conversations::{Card, ConversationKind, Terms};
 use roost_storage::devices::DeviceKind;
 use roost_storage::members::{MemberChange, Role};
@@ -253,7 +253,7 @@ impl Model {
                     }
                 }
             }
-            Command::Describe { actor, conversation, version, wanted } => {
+            Command::Retired(Retired::Describe { actor, conversation, version, wanted }) => {
                 self.metadata.require_supported()?;
                 self.describe(&actor, &conversation, version, wanted, &Default::default())
             }
@@ -295,12 +295,14 @@ impl Model {
                 client_id,
                 attempt,
             ),
-            Command::Create(creation) => self.create_detailed(*creation, &Default::default()),
+            Command::Retired(Retired::Create(creation)) => {
+                self.create_detailed(*creation, &Default::default())
+            }
             Command::ByBackend(_)
             | Command::CreateGoverned { .. }
             | Command::Govern { .. }
             | Command::EditVersion(_) => self.governed_command(command),
-            Command::Amend(amendment) => {
+            Command::Retired(Retired::Amend(amendment)) => {
                 self.amend(VersionedEdit::new(StreamingEnd::new(*amendment)))
             }
             Command::EndStreaming(end) => self.amend(VersionedEdit::new(*end)),
@@ -332,7 +334,9 @@ impl Model {
             }
             Command::Restored(skip) => self.restored(skip),
             Command::CollectGarbage => self.batches.ok_if_supported(),
-            Command::IndexNames | Command::IndexExpiry => Ok(Reply::Done),
+            Command::Retired(Retired::IndexNames) | Command::Retired(Retired::IndexExpiry) => {
+                Ok(Reply::Done)
+            }
             Command::AddMembers { actor, conversation, members } => {
                 self.add(&actor, &conversation, members)
             }
@@ -350,7 +354,7 @@ impl Model {
             Command::Revise { user, conversation, seq, client_id, attempt, revision } => {
                 self.revise(user, &conversation, seq, (client_id, attempt), revision, None)
             }
-            Command::Read { user, conversation, seq } => {
+            Command::Retired(Retired::Read { user, conversation, seq }) => {
                 self.read(&user, &conversation, seq, false)
             }
             Command::ReadPrivately { .. } if !self.has_v7_permissions => Err(unsupported_version()),
@@ -387,7 +391,7 @@ impl Model {
             Command::Feed { kept } => self.set_feed_retention(kept),
             Command::SetWebhook { id, settings, after } => self.set_webhook(id, settings, after),
             Command::RemoveWebhook { id } => self.remove_webhook(&id),
-            Command::Deliver { id, taken, next, answers } => {
+            Command::Retired(Retired::Deliver { id, taken, next, answers }) => {
                 self.deliver(&id, (taken, next), answers.into_iter().map(Into::into).collect())
             }
             Command::DeliverFull { id, taken, next, answers } => {
@@ -395,8 +399,10 @@ impl Model {
                 self.deliver(&id, (taken, next), answers)
             }
             Command::ShortenCall { id, next, to } => self.shrink_pending_batch(&id, next, to),
-            Command::SignOut { user, device, at_ms } => self.sign_out(&user, device, at_ms),
-            Command::Suspend { user, on } => self.suspend(&user, on),
+            Command::Retired(Retired::SignOut { user, device, at_ms }) => {
+                self.sign_out(&user, device, at_ms)
+            }
+            Command::Retired(Retired::Suspend { user, on }) => self.suspend(&user, on),
             Command::ChangeAccess { user, change, by_admin } => self.alter(user, &change, by_admin),
             Command::EraseReactions { messages, .. } => self.erase_reactions(messages),
             Command::SignIn { user, change } => self.sign_in(user, change),
@@ -404,7 +410,7 @@ impl Model {
             Command::NotifyOfMentions { user, conversation } => {
                 self.notify_of_mentions(&user, &conversation)
             }
-            Command::Trim { user, head } => {
+            Command::Retired(Retired::Trim { user, head }) => {
                 self.metadata.require_supported()?;
                 let record = self.users.get_mut(&user);
                 let record = record.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
@@ -417,14 +423,18 @@ impl Model {
             Command::Retain { actor, conversation, retention } => {
                 self.retain(&actor, &conversation, retention)
             }
-            Command::Release { conversation, to } => self.release(&conversation, to),
+            Command::Retired(Retired::Release { conversation, to }) => {
+                self.release(&conversation, to)
+            }
             Command::ReleaseDue { conversation, to } => self.release_due(&conversation, to),
             Command::TrimDue { user, head } => self.trim_due(&user, head),
             Command::SetEviction { enabled, min_age_ms } => self.set_eviction(enabled, min_age_ms),
             Command::Evict { version, step } => self.evict(version, step),
-            Command::DeleteUser { user, keeps_messages } => self.delete_user(user, keeps_messages),
+            Command::Retired(Retired::DeleteUser { user, keeps_messages }) => {
+                self.delete_user(user, keeps_messages)
+            }
             Command::RestoreUser { user } => self.restore_user(&user),
-            Command::Erase { user } => self.erase(&user, 0),
+            Command::Retired(Retired::Erase { user }) => self.erase(&user, 0),
             Command::EraseSteps { user, work } => self.erase_steps(&user, work),
             Command::TrimStream { .. } => self.large_deletions.ok_if_supported(),
             Command::Convert { conversation, .. } => {
@@ -434,7 +444,9 @@ impl Model {
             Command::ClearDeleted { conversation, members } => {
                 self.clear_deleted(&conversation, members)
             }
-            Command::BeginFile { owner, upload, quota } => self.begin_file(owner, *upload, quota),
+            Command::Retired(Retired::BeginFile { owner, upload, quota }) => {
+                self.begin_file(owner, *upload, quota)
+            }
             Command::AddParts { id, offset, first, parts } => {
                 self.add_parts(id, (offset, first), &parts)
             }
@@ -446,7 +458,7 @@ impl Model {
             Command::Bucket(command) => self.bucket_command(command),
             Command::File(command) => self.file_command(command),
             Command::DropFiles { files } => self.drop_files(&files),
-            Command::IndexUsers { found, done } => self.index_users(found, done),
+            Command::Retired(Retired::IndexUsers { found, done }) => self.index_users(found, done),
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Terminology: `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
+use roost_storage::command::{Actor, Command, Effect, Rejection, Reply, Retired};
 use roost_storage::conversations::{ConversationUpdate, MAX_PINNED, Terms, Who};
 use roost_storage::members::{MAX_BANNED, MAX_MEMBERS_PER_COMMAND, MuteOrBan, Role};
 use roost_storage::messages::HistoryRange;
@@ -39,12 +39,12 @@ fn mute_or_ban(by: &str, target: &str, wanted: MuteOrBan) -> Command {
 }
 
 fn set_permissions(terms: Terms) -> Command {
-    Command::Describe {
+    Command::Retired(Retired::Describe {
         actor: Actor::User(user("alice")),
         conversation: conversation("g-0-1"),
         version: None,
         wanted: ConversationUpdate { terms, ..ConversationUpdate::default() },
-    }
+    })
 }
 
 fn blocked(by: &str) -> Result<Reply, Rejection> {
@@ -155,11 +155,17 @@ fn permissions_control_writing_adding_updating_and_history_visibility() {
     let admins = Some(Who::Admins);
     let terms =
         Terms { write: admins, add: admins, change: admins, hides_past: Some(true), is_open: None };
-    let Command::Describe { conversation: id, version, wanted, .. } = set_permissions(terms) else {
+    let Command::Retired(Retired::Describe { conversation: id, version, wanted, .. }) =
+        set_permissions(terms)
+    else {
         panic!()
     };
-    let by_bob =
-        Command::Describe { actor: Actor::User(user("bob")), conversation: id, version, wanted };
+    let by_bob = Command::Retired(Retired::Describe {
+        actor: Actor::User(user("bob")),
+        conversation: id,
+        version,
+        wanted,
+    });
     assert!(matches!(node.run(by_bob), Err(Rejection::Forbidden(_))));
     node.run(set_permissions(terms)).unwrap();
     let refused = |outcome| matches!(outcome, Err(Rejection::Forbidden(_)));
@@ -240,11 +246,13 @@ fn a_bulk_join_notifies_existing_members_once() {
 fn a_retried_conditional_update_reports_success() {
     let mut node = new_node();
     node.run(group("alice", &["bob"], "g")).unwrap();
-    let name = |name: &str, version| Command::Describe {
-        actor: by("bob"),
-        conversation: conversation("g-0-1"),
-        version: Some(version),
-        wanted: ConversationUpdate { name: Some(name.into()), ..ConversationUpdate::default() },
+    let name = |name: &str, version| {
+        Command::Retired(Retired::Describe {
+            actor: by("bob"),
+            conversation: conversation("g-0-1"),
+            version: Some(version),
+            wanted: ConversationUpdate { name: Some(name.into()), ..ConversationUpdate::default() },
+        })
     };
     let done = |version, done| Ok(Reply::Described { version, done });
     assert_eq!(node.run(name("Lunch", 0)), done(1, true));

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use roost_storage::command::{Command, Rejection, Reply};
+use roost_storage::command::{Command, Rejection, Reply, Retired};
 use roost_storage::engine::Engine;
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::messages::HistoryRange;
@@ -148,7 +148,10 @@ fn check_purges_persist(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
         if n % 7 == 6 {
             let purged_to = n * 200 - 30;
             for _ in 0..3 {
-                let release = Command::Release { conversation: conversation(&id), to: purged_to };
+                let release = Command::Retired(Retired::Release {
+                    conversation: conversation(&id),
+                    to: purged_to,
+                });
                 assert_eq!(node.run(release), Ok(Reply::Done));
             }
             assert_eq!(visible_seqs(&node, &id, 0).len(), 230);
@@ -178,7 +181,7 @@ fn a_purge_command_is_bounded_and_monotonic() {
         let sends = (0..400).map(|m| send("alice", &id, &format!("{n}-{m}"), "hi")).collect();
         node.apply_at(0, sends);
     }
-    let release = |to| Command::Release { conversation: conversation(&id), to };
+    let release = |to| Command::Retired(Retired::Release { conversation: conversation(&id), to });
     node.run(release(u64::MAX)).unwrap();
     let first = RELEASED_PER_COMMAND + 1;
     assert_eq!(visible_seqs(&node, &id, 0).len() as u64, 500);
@@ -187,7 +190,7 @@ fn a_purge_command_is_bounded_and_monotonic() {
     let after = node.store.history(&conversation(&id), HistoryRange::After(0), 1, 0).unwrap();
     assert_eq!(after.messages[0].seq, first);
     let missing = Rejection::NotFound("conversation".to_owned());
-    let release = Command::Release { conversation: conversation("g-9-9"), to: 1 };
+    let release = Command::Retired(Retired::Release { conversation: conversation("g-9-9"), to: 1 });
     assert_eq!(node.run(release.clone()), Err(missing));
     assert!(matches!(Node::new().run(release), Err(Rejection::NotYet(version::RETENTION))));
     assert_integrity(&node);
@@ -217,7 +220,8 @@ fn after_purging_nine_tenths_disk_use_is_at_most_twice_the_live_data() {
     node.store.checkpoint().unwrap();
     let to = MESSAGES / 10 * 9;
     for _ in 0..to.div_ceil(RELEASED_PER_COMMAND) {
-        node.run(Command::Release { conversation: conversation(&id), to }).unwrap();
+        node.run(Command::Retired(Retired::Release { conversation: conversation(&id), to }))
+            .unwrap();
     }
     node.store.checkpoint().unwrap();
     node.store.reclaim().unwrap();

@@ -1,6 +1,6 @@
 //! The initial state after a restore.
 
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 use roost_storage::retention::EvictStep;
 use roost_storage::store::NEWEST_VERSION;
 use roost_storage::users::Reading;
@@ -33,7 +33,7 @@ fn an_old_backup_is_indexed_and_exported_without_going_through_the_skipped_ids()
     assert_eq!([&old, &new], ["g-0-1", "g-0-10000000002"]);
     for id in [&old, &new] {
         node.run(send("ann", id, id, "hi")).unwrap();
-        node.run(Command::IndexNames).unwrap();
+        node.run(Command::Retired(Retired::IndexNames)).unwrap();
     }
     assert!(node.store.view(|view| view.has_all_names()).unwrap());
     let (mut reading, mut exported) = (Reading::default(), 0);

@@ -2,11 +2,11 @@
 //!
 //! Terminology: `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Command, Rejection, Reply};
+use roost_storage::command::{Actor, Command, Rejection, Reply, Retired};
 use roost_storage::conversations::ConversationKind;
-use roost_storage::legacy::TraceSearch;
 use roost_storage::members::MuteOrBan;
 use roost_storage::relations::{Relation, RelationUpdate};
+use roost_storage::replay::TraceSearch;
 use roost_storage::store::NEWEST_VERSION;
 use roost_storage::version;
 use roost_storage::webhooks::WebhookSettings;
@@ -204,14 +204,15 @@ fn export_and_deletion_cover_what_version_1_left_no_record_of() {
         node.run(command).unwrap();
     }
     // Trim her queue too, so that it does not reveal her former conversations.
-    node.run(Command::Trim { user: user("ann"), head: 4_000 }).unwrap();
+    node.run(Command::Retired(Retired::Trim { user: user("ann"), head: 4_000 })).unwrap();
     assert_eq!(exported_count(&node, "ann"), 601);
     delete_user(&mut node, "cat", false);
     assert_eq!(exported_count(&node, "cat"), 600, "deletion under version 5 misses them");
 
     node.run(activate_version(NEWEST_VERSION)).unwrap();
     assert_eq!(exported_count(&node, "ann"), 601);
-    node.run(Command::DeleteUser { user: user("ann"), keeps_messages: false }).unwrap();
+    node.run(Command::Retired(Retired::DeleteUser { user: user("ann"), keeps_messages: false }))
+        .unwrap();
     finish_deletions(&mut node);
     assert_eq!(node.store.view(|view| view.being_deleted(9)).unwrap(), [user("ann")]);
     assert!(matches!(node.run(restore("cat")), Err(Rejection::BadRequest(_))));

@@ -2,7 +2,7 @@
 //!
 //! Terminology: `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Rejection};
+use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Rejection, Retired};
 use roost_storage::conversations::{ConversationUpdate, Terms};
 use roost_storage::members::{MuteOrBan, Role};
 use roost_storage::messages::{Extras, HistoryRange, PostRequest, Target};
@@ -54,7 +54,8 @@ fn react(who: &str, text: &str, on: bool) -> Command {
 #[test]
 fn a_reply_may_name_what_retention_removed_but_not_a_deleted_conversations_message() {
     with_both_versions(|node, is_v7| {
-        node.run(Command::Release { conversation: conversation(GROUP), to: 1 }).unwrap();
+        node.run(Command::Retired(Retired::Release { conversation: conversation(GROUP), to: 1 }))
+            .unwrap();
         let group = || Target::Conversation(conversation(GROUP));
         assert_eq!(node.run(reply("bob", group(), "a", 1)).is_ok(), is_v7);
         assert!(node.run(reply("bob", group(), "b", 0)).is_err());
@@ -123,7 +124,13 @@ fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
         let terms = Terms { hides_past: Some(true), ..Terms::default() };
         let wanted = ConversationUpdate { terms, ..ConversationUpdate::default() };
         let (actor, conversation) = (Actor::Admin, conversation(GROUP));
-        node.run(Command::Describe { actor, conversation, version: None, wanted }).unwrap();
+        node.run(Command::Retired(Retired::Describe {
+            actor,
+            conversation,
+            version: None,
+            wanted,
+        }))
+        .unwrap();
         node.run(leave("bob", GROUP)).unwrap();
         node.run(edit("alice", GROUP, 1, "e", "secret")).unwrap();
         node.run(add(by("alice"), GROUP, &["bob"])).unwrap();
@@ -182,7 +189,11 @@ fn a_deleted_users_command_that_is_still_under_way_does_not_act_as_the_names_nex
     node.run(activate_version(version::PERMISSIONS)).unwrap();
     node.run(register("bob", "phone")).unwrap();
     let settings = Condition::Settings(node.store.settings_version().unwrap());
-    node.run_at(50, Command::DeleteUser { user: user("bob"), keeps_messages: true }).unwrap();
+    node.run_at(
+        50,
+        Command::Retired(Retired::DeleteUser { user: user("bob"), keeps_messages: true }),
+    )
+    .unwrap();
     let deleted_ms = node.store.now_ms();
     crate::erasing::finish_deletions(&mut node);
     node.run(Command::RestoreUser { user: user("bob") }).unwrap();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use roost_storage::bots::{Answer, MAX_ANSWERED_RANGES};
-use roost_storage::command::{Command, Rejection, Reply};
+use roost_storage::command::{Command, Rejection, Reply, Retired};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::messages::Target;
 use roost_storage::model::WebhookId;
@@ -17,10 +17,8 @@ use crate::support::*;
 #[test]
 fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
     let mut node = Node::new();
-    let sign_out = |name: Option<&str>, at_ms| Command::SignOut {
-        user: user("bob"),
-        device: name.map(device),
-        at_ms,
+    let sign_out = |name: Option<&str>, at_ms| {
+        Command::Retired(Retired::SignOut { user: user("bob"), device: name.map(device), at_ms })
     };
     node.run(activate_version(version::CONDITIONS)).unwrap();
     assert_eq!(node.run(sign_out(None, 10)), Err(Rejection::NotYet(version::SIGN_OUT)));
@@ -29,7 +27,7 @@ fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
     node.run(sign_out(None, 10)).unwrap();
     node.run(sign_out(Some("phone"), 30)).unwrap();
     node.run(sign_out(Some("phone"), 20)).unwrap();
-    node.run_at(40, Command::Suspend { user: user("bob"), on: true }).unwrap();
+    node.run_at(40, Command::Retired(Retired::Suspend { user: user("bob"), on: true })).unwrap();
     assert_eq!(node.store.settings_version(), Some(4), "commands under way are checked again");
     node.store.checkpoint().unwrap();
     node.reopen();
@@ -45,8 +43,9 @@ fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
     };
     assert_eq!(found(&node), (expected, Some(30)));
 
-    node.run(Command::DeleteUser { user: user("bob"), keeps_messages: true }).unwrap();
-    while node.run(Command::Erase { user: user("bob") }) != Ok(Reply::Deleted) {}
+    node.run(Command::Retired(Retired::DeleteUser { user: user("bob"), keeps_messages: true }))
+        .unwrap();
+    while node.run(Command::Retired(Retired::Erase { user: user("bob") })) != Ok(Reply::Deleted) {}
     node.run(Command::RestoreUser { user: user("bob") }).unwrap();
     let expected = Access { signed_out_ms: Some(30), device_signed_out_ms: None, ..expected };
     assert_eq!(found(&node), (expected, None));
@@ -64,7 +63,7 @@ fn an_administrator_keeps_what_was_revoked_before_a_backend_changed_the_name_and
     };
     node.run(activate_version(version::ADMIN_ACCESS - 1)).unwrap();
     node.run(register("ops", "phone")).unwrap();
-    node.run(sign_out(10).for_user(user("ops"))).unwrap();
+    node.run(roost_generator::own_change(&user("ops"), &sign_out(10))).unwrap();
     assert_eq!(
         node.run(change(sign_out(20), false)),
         Err(Rejection::NotYet(version::ADMIN_ACCESS))
@@ -116,7 +115,13 @@ fn a_replay_replies_only_to_what_had_no_reply() {
         };
         for (taken, answers) in [(seq - 1, None), (seq, replies.then_some(answer))] {
             let answers = answers.into_iter().collect();
-            node.run(Command::Deliver { id: id.clone(), taken, next: seq, answers }).unwrap();
+            node.run(Command::Retired(Retired::Deliver {
+                id: id.clone(),
+                taken,
+                next: seq,
+                answers,
+            }))
+            .unwrap();
         }
         node.store.counts().messages > before
     };
@@ -155,11 +160,15 @@ fn a_revocation_makes_only_its_users_writes_stale() {
             .only_if(Condition::Grounds { user: user(who), grounds })
     };
     let changes = [
-        vec![Command::SignOut { user: user("bob"), device: Some(device("phone")), at_ms: 1 }],
-        vec![Command::SignOut { user: user("bob"), device: None, at_ms: 2 }],
-        vec![Command::Suspend { user: user("bob"), on: true }],
+        vec![Command::Retired(Retired::SignOut {
+            user: user("bob"),
+            device: Some(device("phone")),
+            at_ms: 1,
+        })],
+        vec![Command::Retired(Retired::SignOut { user: user("bob"), device: None, at_ms: 2 })],
+        vec![Command::Retired(Retired::Suspend { user: user("bob"), on: true })],
         vec![
-            Command::DeleteUser { user: user("bob"), keeps_messages: true },
+            Command::Retired(Retired::DeleteUser { user: user("bob"), keeps_messages: true }),
             Command::EraseSteps { user: user("bob"), work: u32::MAX },
             Command::RestoreUser { user: user("bob") },
         ],

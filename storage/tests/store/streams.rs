@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
+use roost_storage::command::{Actor, Command, Effect, Rejection, Reply, Retired};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::limits::MAX_FAN_OUT;
 use roost_storage::members::{MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, Role};
@@ -276,7 +276,7 @@ fn events_stay_while_any_queue_has_them_and_no_longer() {
     let trim = |node: &mut Node, who: &str| {
         let bounds = node.store.queue_bounds(&user(who)).unwrap();
         for _ in (bounds.head..=bounds.tail).step_by(1_000) {
-            node.run(Command::Trim { user: user(who), head: u64::MAX }).unwrap();
+            node.run(Command::Retired(Retired::Trim { user: user(who), head: u64::MAX })).unwrap();
         }
     };
     (1..SMALL.stream_members)

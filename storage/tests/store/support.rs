@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use roost_storage::codec;
-use roost_storage::command::{Actor, Attempt, Batch, Command, Outcome, Reply};
+use roost_storage::command::{Actor, Attempt, Batch, Command, Outcome, Reply, Retired};
 use roost_storage::conversations::ConversationKind;
 use roost_storage::devices::DeviceKind;
 use roost_storage::engine::Engine;
@@ -134,7 +134,7 @@ fn revise(who: &str, at: &str, seq: u64, name: &str, revision: Revision) -> Comm
 }
 
 pub(crate) fn read(who: &str, at: &str, seq: u64) -> Command {
-    Command::Read { user: user(who), conversation: conversation(at), seq }
+    Command::Retired(Retired::Read { user: user(who), conversation: conversation(at), seq })
 }
 
 pub(crate) fn by(name: &str) -> Actor {

@@ -2,7 +2,7 @@
 //!
 //! Terminology: `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Attempt, Command, Outcome};
+use roost_storage::command::{Actor, Attempt, Command, Outcome, Retired};
 use roost_storage::messages::{
     Amendment, Extras, HistoryRange, PostRequest, Progress, Replies, Target,
 };
@@ -79,7 +79,7 @@ fn a_streaming_message_is_kept_until_its_end_is_delivered() {
             data: None,
             interrupts,
         };
-        node.run(Command::Amend(Box::new(end))).unwrap();
+        node.run(Command::Retired(Retired::Amend(Box::new(end)))).unwrap();
         assert_eq!(purge(&mut node, &id), 1, "no device has the end yet");
         assert_eq!(node.queue("bob").last().unwrap(), &format!("6 {id}#2 edited: so far, so good"));
         assert_eq!(acknowledge_and_purge(&mut node, &id), 3);

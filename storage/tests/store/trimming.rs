@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use roost_storage::command::{Command, Rejection};
+use roost_storage::command::{Command, Rejection, Retired};
 use roost_storage::engine::Engine;
 use roost_storage::messages::HistoryRange;
 use roost_storage::queues::QueueBounds;
@@ -138,7 +138,7 @@ fn a_trim_command_is_bounded_and_monotonic() {
         let sends = (0..512).map(|m| send("alice", &id, &format!("{n}-{m}"), "hi")).collect();
         node.apply_at(0, sends);
     }
-    let trim = |user_id: &str, head| Command::Trim { user: user(user_id), head };
+    let trim = |user_id: &str, head| Command::Retired(Retired::Trim { user: user(user_id), head });
     node.run(trim("bob", u64::MAX)).unwrap();
     assert_eq!(bounds(&node, "bob").0, TRIM_STEP + 1);
     node.run(trim("bob", 3)).unwrap();

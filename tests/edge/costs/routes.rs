@@ -1,7 +1,7 @@
 //! The permitted cost growth of each HTTP route, or why it is not measured.
 
 use roost_protocol::RequestKind as Kind;
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 use roost_storage::users::ERASE_WORK;
 use serde_json::json;
 
@@ -136,7 +136,8 @@ fn users() -> Vec<Case> {
     };
     let erase =
         |n: &str| Command::EraseSteps { user: user(&format!("gone-{n}")), work: ERASE_WORK };
-    let sign_out = |_: &str| Command::SignOut { user: user("bea"), device: None, at_ms: 1 };
+    let sign_out =
+        |_: &str| Command::Retired(Retired::SignOut { user: user("bea"), device: None, at_ms: 1 });
     let register = |_: &str| Command::RegisterDevice {
         user: user("bea"),
         device: "tablet".parse().unwrap(),

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use roost_storage::command::{Actor, Command};
+use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::conversations::{
     Creation, Details, MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, Terms, Who,
 };
@@ -140,7 +140,7 @@ impl Generator {
             terms: self.terms(),
         };
         let by_backend = self.rng.chance(50);
-        Command::Create(Box::new(Creation {
+        Command::Retired(Retired::Create(Box::new(Creation {
             owner,
             kind,
             members,
@@ -150,7 +150,7 @@ impl Generator {
             attempt,
             by_back_end: by_backend,
             details,
-        }))
+        })))
     }
 
     /// Generates an edit, often of a streaming message.

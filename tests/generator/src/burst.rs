@@ -3,7 +3,7 @@
 //! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use bytes::Bytes;
-use roost_storage::command::{Actor, Attempt, Command};
+use roost_storage::command::{Actor, Attempt, Command, Retired};
 use roost_storage::conversations::{ConversationKind, MAX_PINNED};
 use roost_storage::devices::{DeviceKind, MAX_DEVICES_PER_USER};
 use roost_storage::limits::{MAX_PAGE, MAX_TRIMS, SEGMENT_CACHE_BYTES};
@@ -324,8 +324,14 @@ impl Generator {
         }
         for (id, hook) in &self.known.webhooks {
             let next = self.known.tail(&hook.settings.queue());
-            let deliver =
-                |taken| Command::Deliver { id: id.clone(), taken, next, answers: Vec::new() };
+            let deliver = |taken| {
+                Command::Retired(Retired::Deliver {
+                    id: id.clone(),
+                    taken,
+                    next,
+                    answers: Vec::new(),
+                })
+            };
             all.extend([hook.next, next].map(deliver));
         }
         all

@@ -3,12 +3,11 @@
 //! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `Command::Note`
 //! sets a metadata record; `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
-use roost_storage::command::{Actor, Command, Condition, Ground};
+use roost_storage::command::{Actor, Command, Condition, Ground, Retired};
 use roost_storage::conversations::{
     ConversationKind, ConversationUpdate, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
 };
 use roost_storage::devices::DeviceKind;
-use roost_storage::legacy::MAX_TRACES;
 use roost_storage::limits::{DEDUP_WINDOW_MS, MAX_NOTE_BYTES};
 use roost_storage::members::{MuteOrBan, Role};
 use roost_storage::messages::{PostRequest, Revision};
@@ -16,6 +15,7 @@ use roost_storage::model::UserId;
 use roost_storage::notifications::PreferencesUpdate;
 use roost_storage::reactions::MAX_REACTION_BYTES;
 use roost_storage::relations::{MAX_GREETING_BYTES, RelationUpdate};
+use roost_storage::replay::MAX_TRACES;
 use roost_storage::retention::{EvictStep, MAX_EXPIRED_PER_COMMAND};
 use roost_storage::users::{ERASE_WORK, Trace};
 use roost_storage::webhooks::{
@@ -45,10 +45,9 @@ impl Generator {
             | Command::Revise { attempt, .. }
             | Command::CreateConversation { attempt, .. } => Some(attempt),
             Command::EditVersion(versioned) => Some(&mut versioned.end.edit.attempt),
-            Command::Create(creation) | Command::CreateGoverned { creation, .. } => {
-                Some(&mut creation.attempt)
-            }
-            Command::Amend(amendment) => Some(&mut amendment.attempt),
+            Command::Retired(Retired::Create(creation))
+            | Command::CreateGoverned { creation, .. } => Some(&mut creation.attempt),
+            Command::Retired(Retired::Amend(amendment)) => Some(&mut amendment.attempt),
             Command::EndStreaming(end) => Some(&mut end.edit.attempt),
             _ => None,
         };
@@ -104,7 +103,11 @@ impl Generator {
             }
             Kind::Read => {
                 let (conversation, seq, _) = self.message();
-                Command::Read { user: self.member(&conversation), conversation, seq }
+                Command::Retired(Retired::Read {
+                    user: self.member(&conversation),
+                    conversation,
+                    seq,
+                })
             }
             Kind::ReadPrivately => {
                 let (conversation, seq, _) = self.message();
@@ -117,7 +120,7 @@ impl Generator {
             }
             Kind::CreateConversation => self.creation(),
             Kind::Create => self.detailed_creation(),
-            Kind::Amend => Command::Amend(Box::new(self.amendment())),
+            Kind::Amend => Command::Retired(Retired::Amend(Box::new(self.amendment()))),
             Kind::EndStreaming => self.streaming_end(),
             Kind::ReportMessage => self.message_report(),
             Kind::PostKeepingUnread => self.post_keeping_unread(),
@@ -140,8 +143,8 @@ impl Generator {
             Kind::Pipelined => self.pipelined(),
             Kind::Restored => Command::Restored(self.number(1 << 40)),
             Kind::CollectGarbage => Command::CollectGarbage,
-            Kind::IndexExpiry => Command::IndexExpiry,
-            Kind::IndexNames => Command::IndexNames,
+            Kind::IndexExpiry => Command::Retired(Retired::IndexExpiry),
+            Kind::IndexNames => Command::Retired(Retired::IndexNames),
             Kind::AddMembers => {
                 let conversation = self.group();
                 let (actor, members) = (self.actor(&conversation), self.members());
@@ -250,7 +253,9 @@ impl Generator {
                 let limits = self.maybe(75, |this| this.text(MAX_NOTE_BYTES).into());
                 Command::SetLimits { user: self.user(), limits }
             }
-            Kind::Suspend => Command::Suspend { user: self.user(), on: self.rng.chance(35) },
+            Kind::Suspend => {
+                Command::Retired(Retired::Suspend { user: self.user(), on: self.rng.chance(35) })
+            }
             Kind::NotifyOfMentions => {
                 let conversation = self.conversation();
                 Command::NotifyOfMentions { user: self.member(&conversation), conversation }
@@ -259,18 +264,19 @@ impl Generator {
                 let about = self.metadata_key();
                 Command::Note { value: self.metadata_value(&about, now_ms), about }
             }
-            Kind::DeleteUser => {
-                Command::DeleteUser { user: self.user(), keeps_messages: self.rng.chance(50) }
-            }
+            Kind::DeleteUser => Command::Retired(Retired::DeleteUser {
+                user: self.user(),
+                keeps_messages: self.rng.chance(50),
+            }),
             Kind::RestoreUser => Command::RestoreUser { user: self.deleted(true) },
-            Kind::Erase => Command::Erase { user: self.deleted(false) },
+            Kind::Erase => Command::Retired(Retired::Erase { user: self.deleted(false) }),
             Kind::EraseSteps => {
                 let work = self.length(60, ERASE_WORK as usize) as u32;
                 Command::EraseSteps { user: self.deleted(false), work }
             }
             Kind::IndexUsers => {
                 let found = (0..self.length(6, MAX_TRACES)).map(|_| self.trace()).collect();
-                Command::IndexUsers { found, done: self.rng.chance(40) }
+                Command::Retired(Retired::IndexUsers { found, done: self.rng.chance(40) })
             }
             Kind::If => {
                 let kinds = self.options.kinds.iter().map(|kind| (kind.weight(), *kind));
@@ -297,11 +303,14 @@ impl Generator {
             Kind::Release => {
                 let conversation = self.conversation();
                 let to = self.early_position(self.tail_of(&conversation));
-                Command::Release { conversation, to }
+                Command::Retired(Retired::Release { conversation, to })
             }
             Kind::Trim => {
                 let user = self.user();
-                Command::Trim { head: self.early_position(self.known.tail(&user) + 1), user }
+                Command::Retired(Retired::Trim {
+                    head: self.early_position(self.known.tail(&user) + 1),
+                    user,
+                })
             }
             Kind::ReleaseDue => {
                 let conversation = self.conversation();
@@ -408,7 +417,7 @@ impl Generator {
             terms,
         };
         let version = self.maybe(40, |this| this.position(known));
-        Command::Describe { actor, conversation, version, wanted }
+        Command::Retired(Retired::Describe { actor, conversation, version, wanted })
     }
 
     pub(crate) fn webhook_settings(&mut self) -> WebhookSettings {

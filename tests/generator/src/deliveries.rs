@@ -1,7 +1,7 @@
 //! Generates webhook deliveries and sign-outs.
 
 use roost_storage::bots::{Answer, FullAnswer, MAX_ANSWERS};
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 use roost_storage::messages::Target;
 use roost_storage::model::{UserId, WebhookId};
 use roost_storage::users::AccessChange;
@@ -11,7 +11,7 @@ use crate::Generator;
 impl Generator {
     pub(crate) fn delivery(&mut self) -> Command {
         let (id, taken, next, answers) = self.delivery_fields();
-        Command::Deliver { id, taken, next, answers }
+        Command::Retired(Retired::Deliver { id, taken, next, answers })
     }
 
     pub(crate) fn full_delivery(&mut self) -> Command {
@@ -63,7 +63,7 @@ impl Generator {
     pub(crate) fn sign_out(&mut self, now_ms: u64) -> Command {
         let (user, device) = self.device();
         let at_ms = if self.rng.chance(70) { now_ms } else { self.number(9) };
-        Command::SignOut { user, device: self.maybe(60, |_| device), at_ms }
+        Command::Retired(Retired::SignOut { user, device: self.maybe(60, |_| device), at_ms })
     }
 
     pub(crate) fn change_access(&mut self, now_ms: u64) -> Command {
@@ -71,7 +71,7 @@ impl Generator {
             (0, _) => (self.user(), AccessChange::Delete { keeps_messages: self.rng.chance(50) }),
             (1 | 2, _) => (self.deleted(true), AccessChange::Restore),
             (3, _) => (self.deleted(true), AccessChange::SignOut { device: None, at_ms: now_ms }),
-            (4..7, Command::SignOut { user, device, at_ms }) => {
+            (4..7, Command::Retired(Retired::SignOut { user, device, at_ms })) => {
                 (user, AccessChange::SignOut { device, at_ms })
             }
             _ => (self.user(), AccessChange::Suspend(self.rng.chance(35))),

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use roost_storage::command::{Actor, Command, Reply};
+use roost_storage::command::{Actor, Command, Reply, Retired};
 use roost_storage::files::{
     Attachment, FILE_OVERHEAD_BYTES, FILES_PER_STEP, FileCommand, FileId, FileRef, Files, Holder,
     LOG_HOLD, MAX_BACKUP_HOLDS, MAX_FILE_NAME_BYTES, MAX_FILES_PER_MESSAGE, MAX_PART_BYTES,
@@ -34,7 +34,7 @@ impl KnownFiles {
     pub(crate) fn learn(&mut self, command: &Command, reply: &Reply) {
         match (command, reply) {
             (
-                Command::BeginFile { owner, upload, .. }
+                Command::Retired(Retired::BeginFile { owner, upload, .. })
                 | Command::File(FileCommand::Begin { owner, upload, .. }),
                 Reply::File { id, received },
             ) => {
@@ -50,7 +50,7 @@ impl KnownFiles {
                 self.0.entry(*id).and_modify(|file| file.received = *received);
             }
             (Command::CancelFile { id, .. }, _) => drop(self.0.remove(id)),
-            (Command::DeleteUser { user, .. }, _) => {
+            (Command::Retired(Retired::DeleteUser { user, .. }), _) => {
                 self.0.retain(|_, file| file.owner != *user || file.sent_in.is_some());
             }
             (
@@ -136,7 +136,7 @@ impl Generator {
 
     pub(crate) fn begin_file(&mut self) -> Command {
         let (owner, upload, quota) = self.upload();
-        Command::BeginFile { owner, upload, quota }
+        Command::Retired(Retired::BeginFile { owner, upload, quota })
     }
 
     /// An upload, with its owner and the default quota.

@@ -1,7 +1,7 @@
 //! Generates commands for controls, labels, direct conversations with a key, and edits that depend on a version.
 
 use compact_str::CompactString;
-use roost_storage::command::{Actor, Command};
+use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::conversations::{ConversationKind, Terms};
 use roost_storage::governance::{Allowed, Governance, MAX_LABEL_BYTES, MAX_SLOW_MS, Permission};
 use roost_storage::messages::{MAX_SOURCES_BYTES, SOURCES_KEY, VersionedEdit};
@@ -51,7 +51,7 @@ impl Generator {
     }
 
     pub(crate) fn governed_creation(&mut self) -> Command {
-        let Command::Create(mut creation) = self.detailed_creation() else {
+        let Command::Retired(Retired::Create(mut creation)) = self.detailed_creation() else {
             unreachable!("a creation was drawn");
         };
         creation.by_back_end |= self.rng.chance(70);
@@ -64,8 +64,12 @@ impl Generator {
     }
 
     pub(crate) fn govern(&mut self) -> Command {
-        let Command::Describe { mut actor, mut conversation, version, wanted: mut update } =
-            self.description()
+        let Command::Retired(Retired::Describe {
+            mut actor,
+            mut conversation,
+            version,
+            wanted: mut update,
+        }) = self.description()
         else {
             unreachable!("a description was drawn");
         };

@@ -1,6 +1,6 @@
 //! The command kinds that the generator knows, each with its issuer and its random weight.
 
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 
 /// Who issues a command in a running cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,11 +14,13 @@ pub enum Issuer {
 }
 
 macro_rules! kinds {
-    ($($kind:ident: $issuer:ident, $weight:literal;)*) => {
+    (@pattern $kind:ident) => { Command::$kind { .. } };
+    (@pattern $kind:ident $table:ident) => { Command::$table($table::$kind { .. }) };
+    ($($kind:ident $(in $table:ident)?: $issuer:ident, $weight:literal;)*) => {
         /// A variant of [`Command`].
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Kind {
-            $(#[doc = concat!("[`Command::", stringify!($kind), "`].")] $kind,)*
+            $(#[doc = concat!("`", stringify!($kind), "`.")] $kind,)*
         }
 
         impl Kind {
@@ -27,7 +29,7 @@ macro_rules! kinds {
 
             /// The kind of a command.
             pub fn of(command: &Command) -> Self {
-                match command { $(Command::$kind { .. } => Self::$kind,)* }
+                match command { $(kinds!(@pattern $kind $($table)?) => Self::$kind,)* }
             }
 
             /// The variant's name.
@@ -57,7 +59,7 @@ kinds! {
     RegisterDevice: User, 10;
     Acknowledge: User, 20;
     Revise: User, 24;
-    Read: User, 10;
+    Read in Retired: User, 10;
     RemoveDevice: User, 4;
     Expire: Node, 6;
     Rules: Node, 3;
@@ -67,31 +69,31 @@ kinds! {
     Feed: BackEnd, 3;
     SetWebhook: BackEnd, 4;
     RemoveWebhook: BackEnd, 2;
-    Deliver: Node, 12;
+    Deliver in Retired: Node, 12;
     Note: BackEnd, 12;
     Post: User, 45;
     React: User, 24;
-    Describe: User, 9;
+    Describe in Retired: User, 9;
     SetRole: User, 7;
     Relate: User, 10;
     Restrain: User, 7;
     Pin: User, 7;
     Wish: User, 7;
-    Trim: Node, 5;
+    Trim in Retired: Node, 5;
     Retain: User, 8;
-    Release: Node, 5;
-    DeleteUser: BackEnd, 2;
+    Release in Retired: Node, 5;
+    DeleteUser in Retired: BackEnd, 2;
     RestoreUser: BackEnd, 2;
-    Erase: Node, 2;
+    Erase in Retired: Node, 2;
     If: BackEnd, 16;
     ReleaseDue: Node, 10;
     TrimDue: Node, 8;
     SetEviction: BackEnd, 4;
     Evict: Node, 6;
     EraseSteps: Node, 2;
-    IndexUsers: Node, 3;
-    SignOut: BackEnd, 4;
-    Suspend: BackEnd, 3;
+    IndexUsers in Retired: Node, 3;
+    SignOut in Retired: BackEnd, 4;
+    Suspend in Retired: BackEnd, 3;
     NotifyOfMentions: BackEnd, 4;
     DeliverFull: Node, 10;
     ShortenCall: Node, 3;
@@ -99,20 +101,20 @@ kinds! {
     Convert: Node, 6;
     ClearDeleted: Node, 4;
     TrimStream: Node, 4;
-    BeginFile: User, 36;
+    BeginFile in Retired: User, 36;
     AddParts: Node, 16;
     CancelFile: User, 3;
     SetProfile: User, 4;
     EndDelivered: Node, 3;
     DropFiles: Node, 5;
-    Create: User, 10;
-    Amend: User, 24;
+    Create in Retired: User, 10;
+    Amend in Retired: User, 24;
     Join: User, 8;
     Report: User, 12;
     CloseReport: BackEnd, 12;
     ExpireReports: Node, 4;
     Seen: Node, 4;
-    IndexNames: Node, 3;
+    IndexNames in Retired: Node, 3;
     Link: BackEnd, 14;
     Forwarded: Node, 16;
     Restored: Node, 1;
@@ -126,7 +128,7 @@ kinds! {
     PostKeepingUnread: User, 20;
     Import: BackEnd, 40;
     Bucket: Node, 16;
-    IndexExpiry: Node, 3;
+    IndexExpiry in Retired: Node, 3;
     Pipelined: Node, 16;
     ChangeAccess: BackEnd, 6;
     SetLimits: BackEnd, 2;

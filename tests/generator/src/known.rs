@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use roost_storage::Fault;
-use roost_storage::command::{Command, Outcome, Rejection, Reply};
+use roost_storage::command::{Command, Outcome, Rejection, Reply, Retired};
 use roost_storage::conversations::ConversationKind;
 use roost_storage::limits::MAX_SKIPPED_IDS;
 use roost_storage::members::{MuteOrBan, Role};
@@ -157,7 +157,8 @@ impl KnownState {
                 Reply::Created { conversation, .. },
             ) => self.created(conversation, *kind, owner, members),
             (
-                Command::Create(new) | Command::CreateGoverned { creation: new, .. },
+                Command::Retired(Retired::Create(new))
+                | Command::CreateGoverned { creation: new, .. },
                 Reply::Created { conversation, duplicate },
             ) => {
                 self.created(conversation, new.kind, &new.owner, &new.members);
@@ -217,7 +218,10 @@ impl KnownState {
             (Command::SetRole { conversation, user, role: Role::Owner, .. }, _) => {
                 self.change(conversation, |chat| chat.owner = Some(user.clone()));
             }
-            (Command::Describe { conversation, wanted, .. }, Reply::Described { version, .. }) => {
+            (
+                Command::Retired(Retired::Describe { conversation, wanted, .. }),
+                Reply::Described { version, .. },
+            ) => {
                 self.change(conversation, |chat| {
                     chat.version = *version;
                     chat.is_open = wanted.terms.is_open.unwrap_or(chat.is_open);
@@ -238,7 +242,7 @@ impl KnownState {
             }
             (
                 Command::RemoveDevice { user, device }
-                | Command::SignOut { user, device: Some(device), .. },
+                | Command::Retired(Retired::SignOut { user, device: Some(device), .. }),
                 _,
             ) => {
                 self.devices.remove(&(user.clone(), device.clone()));
@@ -263,7 +267,7 @@ impl KnownState {
             },
             (Command::RemoveWebhook { id }, _) => drop(self.webhooks.remove(id)),
             (
-                Command::Deliver { id, taken, next, .. }
+                Command::Retired(Retired::Deliver { id, taken, next, .. })
                 | Command::DeliverFull { id, taken, next, .. },
                 _,
             ) => {
@@ -271,17 +275,20 @@ impl KnownState {
                     (hook.taken, hook.next) = (*taken, *next);
                 }
             }
-            (Command::DeleteUser { user, .. }, _) => {
+            (Command::Retired(Retired::DeleteUser { user, .. }), _) => {
                 self.deleted.entry(user.clone()).or_insert(false);
                 self.devices.retain(|(owner, _)| owner != user);
                 self.webhooks.retain(|_, hook| hook.settings.queue() != *user);
                 self.chats.values_mut().for_each(|chat| chat.remove_member(user));
             }
-            (Command::Erase { user } | Command::EraseSteps { user, .. }, Reply::Deleted) => {
+            (
+                Command::Retired(Retired::Erase { user }) | Command::EraseSteps { user, .. },
+                Reply::Deleted,
+            ) => {
                 self.deleted.entry(user.clone()).and_modify(|is_done| *is_done = true);
             }
             (Command::ChangeAccess { user, change, .. }, _) => {
-                self.learn(&change.clone().for_user(user.clone()), outcome);
+                self.learn(&crate::own_change(user, change), outcome);
             }
             (Command::RestoreUser { user }, _) => drop(self.deleted.remove(user)),
             _ => {}

@@ -223,3 +223,24 @@ impl Generator {
         }
     }
 }
+
+/// The command that makes a change of access only in the user's own records.
+pub fn own_change(
+    user: &roost_storage::model::UserId,
+    change: &roost_storage::users::AccessChange,
+) -> roost_storage::command::Command {
+    use roost_storage::command::{Command, Retired};
+    use roost_storage::users::AccessChange;
+
+    let user = user.clone();
+    match change.clone() {
+        AccessChange::SignOut { device, at_ms } => {
+            Command::Retired(Retired::SignOut { user, device, at_ms })
+        }
+        AccessChange::Suspend(on) => Command::Retired(Retired::Suspend { user, on }),
+        AccessChange::Delete { keeps_messages } => {
+            Command::Retired(Retired::DeleteUser { user, keeps_messages })
+        }
+        AccessChange::Restore => Command::RestoreUser { user },
+    }
+}

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::Fault;
-use roost_storage::command::{Batch, Command};
+use roost_storage::command::{Batch, Command, Retired};
 use roost_storage::conversations::ConversationRecord;
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::messages::HistoryRange;
@@ -46,9 +46,8 @@ pub(crate) struct RequiredMessage {
 /// The conversation that a command purges, and the last sequence purged.
 fn released(command: &Command) -> Option<(ConversationId, u64)> {
     match command.unguarded() {
-        Command::Release { conversation, to } | Command::ReleaseDue { conversation, to } => {
-            Some((conversation.clone(), *to))
-        }
+        Command::Retired(Retired::Release { conversation, to })
+        | Command::ReleaseDue { conversation, to } => Some((conversation.clone(), *to)),
         _ => None,
     }
 }
@@ -65,7 +64,7 @@ impl DeletionChecker {
 
     /// Records a command of the backend.
     pub(crate) fn record_request(&mut self, command: &Command) {
-        if let Command::Release { conversation, to } = command.unguarded() {
+        if let Command::Retired(Retired::Release { conversation, to }) = command.unguarded() {
             self.requested.insert((conversation.clone(), *to));
         }
     }

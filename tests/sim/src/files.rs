@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use roost_cluster::{Cluster, FileError, SubmitError};
 use roost_storage::Fault;
-use roost_storage::command::{Actor, Attempt, Command, Reply};
+use roost_storage::command::{Actor, Attempt, Command, Reply, Retired};
 use roost_storage::files::{
     Attachment, FileCommand, FileId, FileRecord, FileRef, Files, Holder, Keeping, Part, Upload,
 };
@@ -155,7 +155,8 @@ impl Uploader {
     async fn upload(&mut self) {
         let ([owner, _], upload) = (users(), self.new_upload(true));
         let Attachment { id, size, .. } = upload.file;
-        let begin = Command::BeginFile { owner: owner.clone(), upload, quota: u64::MAX };
+        let begin =
+            Command::Retired(Retired::BeginFile { owner: owner.clone(), upload, quota: u64::MAX });
         if self.backend.submit(begin).await.is_err() {
             return;
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use roost_cluster::SubmitError;
 use roost_generator::{Burst, Generator, Kind, Options};
-use roost_storage::command::{Command, Reply};
+use roost_storage::command::{Command, Reply, Retired};
 use roost_storage::retention::erasure::Setting;
 use roost_storage::version;
 use tokio::time::sleep;
@@ -121,8 +121,8 @@ impl Generated {
                 }
             }
             // Otherwise the leader's own job nearly always comes first.
-            if let Some(Command::DeleteUser { user, .. }) = commands.last() {
-                commands.push(Command::Erase { user: user.clone() });
+            if let Some(Command::Retired(Retired::DeleteUser { user, .. })) = commands.last() {
+                commands.push(Command::Retired(Retired::Erase { user: user.clone() }));
             }
             let outcomes = backend.submit_all(commands.clone()).await;
             for (command, outcome) in commands.iter().zip(outcomes) {
@@ -155,7 +155,7 @@ fn follow_up(
     now_ms: u64,
 ) -> Vec<Command> {
     match (command, reply) {
-        (Command::BeginFile { owner, .. }, Reply::File { id, .. }) => {
+        (Command::Retired(Retired::BeginFile { owner, .. }), Reply::File { id, .. }) => {
             vec![Command::SetProfile { user: owner.clone(), profile: "{}".into(), picture: id }]
         }
         (Command::LinkWithMedia { .. }, Reply::Sent { conversation, seq, .. }) => {

@@ -12,7 +12,7 @@ mod outside;
 use anyhow::{Context as _, bail, ensure};
 use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
-use roost_storage::command::{Command, Reply};
+use roost_storage::command::{Command, Reply, Retired};
 use roost_storage::devices::DeviceKind;
 use roost_storage::messages::{MAX_TTL_MS, Target};
 use roost_storage::model::{ConversationId, DeviceId};
@@ -66,7 +66,10 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     world.commit(Command::Feed { kept: Some(FeedKept::default()) })?;
     world.commit(webhooks::setting(FEED, None))?;
     world.commit(send(DELETED, Target::User(user(WRITER)), "goodbye"))?;
-    world.commit(Command::DeleteUser { user: user(DELETED), keeps_messages: false })?;
+    world.commit(Command::Retired(Retired::DeleteUser {
+        user: user(DELETED),
+        keeps_messages: false,
+    }))?;
     let mut timeline = Timeline::default();
     timeline.mirror.read(world, &conversation())?;
     let earlier = world.random.percent(50).then(|| Backup::take(world, source)).transpose()?;

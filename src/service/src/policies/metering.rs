@@ -9,7 +9,7 @@ use roost_protocol::ErrorBody;
 use roost_storage::Fault;
 use roost_storage::command::{Command, Reply};
 use roost_storage::conversations::ConversationKind;
-use roost_storage::messages::{PostRequest, Target};
+use roost_storage::messages::Target;
 use roost_storage::model::UserId;
 use roost_storage::relations::Contact;
 use roost_storage::store::View;
@@ -149,12 +149,12 @@ impl Service {
         let ConnectionMeter { allowances, known_peer, .. } = &mut *device.meter.lock();
         demands.extend([kind.times(1), kind.of_connection().times(1)]);
         if kind != Allowance::ReadMarks {
-            let (begun, recipients, requests) = match target_of(command) {
+            let (begun, recipients, requests) = match command.sending().map(|it| it.target) {
                 Some(Target::Conversation(_) | Target::Announcement(_)) => (0, 0, 0),
                 Some(Target::User(peer)) if known_peer.as_ref() == Some(peer) => (0, 0, 0),
                 _ => self.reads.read_inline(|view| reach(view, &limits, &user, command))?,
             };
-            if let (Some(Target::User(peer)), 0) = (target_of(command), begun) {
+            if let (Some(Target::User(peer)), 0) = (command.sending().map(|it| it.target), begun) {
                 *known_peer = Some(peer.clone());
             }
             let bytes = WRITE_BYTES
@@ -278,18 +278,6 @@ fn protects(command: &Command) -> bool {
     }
 }
 
-/// Where a send goes; `None` for any other write.
-fn target_of(command: &Command) -> Option<&Target> {
-    match command {
-        Command::Send { target, .. }
-        | Command::Post { wanted: PostRequest::Message { target, .. }, .. }
-        | Command::PostKeepingUnread { wanted: PostRequest::Message { target, .. }, .. } => {
-            Some(target)
-        }
-        _ => None,
-    }
-}
-
 /// The conversations that a write begins, the others whom it brings into one, and its contact requests.
 fn reach(
     view: &View<'_>,
@@ -304,7 +292,7 @@ fn reach(
         let is_new = u64::from(is_counted && view.direct(user, other)?.is_none());
         Ok((is_new, is_new, 0))
     };
-    if let Some(Target::User(other)) = target_of(command) {
+    if let Some(Target::User(other)) = command.sending().map(|it| it.target) {
         return direct(other);
     }
     match command {
@@ -312,9 +300,7 @@ fn reach(
             direct(members.iter().find(|it| *it != user).unwrap_or(user))
         }
         Command::CreateConversation { members, .. } => Ok((1, others(members), 0)),
-        Command::Create(creation) | Command::CreateGoverned { creation, .. } => {
-            Ok((1, others(&creation.members), 0))
-        }
+        Command::CreateGoverned { creation, .. } => Ok((1, others(&creation.members), 0)),
         Command::AddMembers { members, .. } => Ok((0, others(members), 0)),
         Command::Relate { other, wanted, .. } if wanted.contact == Some(true) => {
             let contact = view.relation(user, other)?.contact;

@@ -16,7 +16,6 @@ use roost_protocol::{ErrorBody, ErrorCode, SendMessage, Target, build};
 use roost_storage::bots::FullAnswer;
 use roost_storage::command::{Attempt, Command, Condition, Rejection, Reply};
 use roost_storage::model::{DeviceId, UserId};
-use roost_storage::version;
 use roost_storage::wechat::{Link, Linking, Relayed};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

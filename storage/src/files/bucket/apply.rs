@@ -236,7 +236,7 @@ fn add_placement(tx: &mut Tx<'_>, record: &FileRecord, sent_ms: u64) -> Result<(
 
 /// Records that a file was sent in a message, which makes it eligible for the bucket.
 pub(in crate::files) fn sent(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
-    let (is_supported, now_ms) = (tx.ledger.state.since(version::FILE_BUCKETS), tx.now_ms());
+    let (is_supported, now_ms) = (!tx.before(version::FILE_BUCKETS), tx.now_ms());
     tx.any_file(id)?
         .filter(|_| is_supported)
         .map_or(Ok(()), |record| add_placement(tx, &record, now_ms))
@@ -256,8 +256,7 @@ pub(in crate::files) fn remove(tx: &mut Tx<'_>, id: FileId, is_kept: bool) -> Re
 
 /// Schedules the backfill of placements for existing files, when the version that introduced them is activated.
 pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
-    let is_first =
-        version >= version::FILE_BUCKETS && !tx.ledger.state.since(version::FILE_BUCKETS);
+    let is_first = version >= version::FILE_BUCKETS && tx.before(version::FILE_BUCKETS);
     if is_first && tx.usage(None)?.files > 0 {
         update_state(tx, |state| state.indexing = Some((IndexPass::AddHeld, Vec::new())))?;
     }

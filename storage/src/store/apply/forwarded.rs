@@ -113,7 +113,7 @@ fn is_early(header: Pipelined, newest: Option<&Session>) -> Result<bool, Fault> 
 }
 
 fn unsettled_session(tx: &Tx<'_>, origin: u64, batch: u64) -> Result<Option<Session>, Fault> {
-    if !tx.ledger.state.since(version::PIPELINING) {
+    if tx.before(version::PIPELINING) {
         return Ok(None);
     }
     let found = tx.metadata_at(&keys::unsettled_batch(origin, batch))?;

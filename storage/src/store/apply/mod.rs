@@ -15,7 +15,7 @@ use crate::command::{Batch, Command, Forwarded, Outcome, Rejection, Reply};
 use crate::imports::corrections;
 use crate::model::LogPosition;
 use crate::webhooks::feed;
-use crate::{Fault, codec, legacy, version};
+use crate::{Fault, codec, replay, version};
 
 /// Applies one entry whose position was checked, unless it is a batch that is not ready.
 pub(super) fn entry(
@@ -36,7 +36,7 @@ pub(super) fn entry(
                 return Ok(None);
             }
             outcomes = batch(tx, decoded)?;
-            if tx.ledger.state.since(version::EPOCHS) {
+            if !tx.before(version::EPOCHS) {
                 tx.ledger.state.rules.written = position.index + 1;
             }
         }
@@ -73,11 +73,11 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
     let mut commands = batch.commands.into_iter();
     while let Some(command) = commands.next() {
         match command {
-            Command::Forwarded(run) if tx.ledger.state.since(Forwarded::RULES) => {
+            Command::Forwarded(run) if !tx.before(Forwarded::RULES) => {
                 let covered = commands.by_ref().take(run.count as usize);
                 forwarded::apply(tx, run, None, covered, &mut outcomes)?;
             }
-            Command::Pipelined(header) if tx.ledger.state.since(version::PIPELINING) => {
+            Command::Pipelined(header) if !tx.before(version::PIPELINING) => {
                 let covered = commands.by_ref().take(header.run.count as usize);
                 forwarded::apply(tx, header.run, Some(header), covered, &mut outcomes)?;
             }
@@ -110,11 +110,11 @@ pub(crate) fn activate(tx: &mut Tx<'_>, version: u32) -> Result<Reply, Refusal> 
         let found = u8::try_from(version).unwrap_or(u8::MAX);
         return Err(Fault::Version { what, found, supported: version::NEWEST as u8 }.into());
     }
-    legacy::traces::begin_migration(tx, version)?;
-    legacy::bots::migrate(tx, version)?;
+    replay::traces::begin_migration(tx, version)?;
+    replay::bots::migrate(tx, version)?;
     crate::files::bucket::apply::begin_migration(tx, version)?;
-    legacy::names::begin_migration(tx, version)?;
-    legacy::expiry::begin_migration(tx, version)?;
+    replay::names::begin_migration(tx, version)?;
+    replay::expiry::begin_migration(tx, version)?;
     crate::files::gc_index::begin_migration(tx, version)?;
     crate::files::protection::begin_migration(tx, version)?;
     crate::members::consent::forget_cached_senders(tx);

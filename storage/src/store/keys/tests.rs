@@ -10,7 +10,7 @@ use crate::model::{ConversationId, DeviceId, UserId};
 use crate::store::dedup::DedupHash;
 use crate::store::metadata::MetadataKey;
 use crate::{
-    conversations, legacy, members, notifications, presence, reactions, relations, reports,
+    conversations, members, notifications, presence, reactions, relations, replay, reports,
     signals, threads,
 };
 
@@ -103,7 +103,7 @@ fn the_metadata_records_of_version_10_keep_their_keys() {
             "0d4f0061c38400672d302d3105",
         ),
         (conversations::keys::named(Names::Users, "Al", "bob"), "0d5000616c00626f6203"),
-        (legacy::keys::unindexed_names(), "0d5100"),
+        (replay::keys::unindexed_names(), "0d5100"),
         (presence::keys::last_seen(&user_id), "0d5200626f62"),
     ];
     for (key, bytes) in golden {

@@ -3,7 +3,7 @@
 //! Terminology: `wanted` is a command's payload.
 
 use bytes::Bytes;
-use roost_storage::command::{Actor, Attempt, Command};
+use roost_storage::command::{Actor, Attempt, Command, Retired};
 use roost_storage::conversations::{ConversationKind, Creation, Details, Terms};
 use roost_storage::files::Files;
 use roost_storage::messages::{
@@ -26,7 +26,7 @@ pub(super) fn create() -> Command {
         data: [("color".into(), "red".into())].into(),
         terms: Terms { is_open: Some(true), ..terms() },
     };
-    Command::Create(Box::new(Creation {
+    Command::Retired(Retired::Create(Box::new(Creation {
         owner: user("alice"),
         kind: ConversationKind::Channel,
         members: members(),
@@ -36,11 +36,11 @@ pub(super) fn create() -> Command {
         attempt: Attempt(300),
         by_back_end: true,
         details,
-    }))
+    })))
 }
 
 pub(super) fn amend() -> Command {
-    Command::Amend(Box::new(Amendment {
+    Command::Retired(Retired::Amend(Box::new(Amendment {
         actor: Actor::User(user("alice")),
         conversation: group(),
         seq: 7,
@@ -50,7 +50,7 @@ pub(super) fn amend() -> Command {
         body: Some(Bytes::from_static(b"ho")),
         data: Some([("color".into(), "red".into())].into()),
         interrupts: true,
-    }))
+    })))
 }
 
 pub(super) fn report() -> Command {
@@ -159,7 +159,7 @@ pub(super) fn expire_push_token() -> Command {
 }
 
 pub(super) fn end_streaming() -> Command {
-    let Command::Amend(edit) = amend() else { unreachable!("an edit") };
+    let Command::Retired(Retired::Amend(edit)) = amend() else { unreachable!("an edit") };
     let mut end = StreamingEnd::new(*edit);
     (end.so_far, end.is_final) = (Some("hi".into()), true);
     Command::EndStreaming(Box::new(end))

@@ -1,6 +1,6 @@
 //! Sample commands with controls, labels and versions, for their golden vectors.
 
-use roost_storage::command::{Actor, Command};
+use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::governance::{Allowed, Governance, Permission};
 use roost_storage::imports::{Details, Import, Position, Source, Step};
 use roost_storage::messages::VersionedEdit;
@@ -19,7 +19,9 @@ fn governance() -> Box<Governance> {
 }
 
 pub(super) fn create() -> Command {
-    let Command::Create(creation) = application::create() else { unreachable!("a creation") };
+    let Command::Retired(Retired::Create(creation)) = application::create() else {
+        unreachable!("a creation")
+    };
     Command::CreateGoverned { creation, governance: governance() }
 }
 

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 use roost_storage::files::FileSearch;
-use roost_storage::legacy::TraceSearch;
+use roost_storage::replay::TraceSearch;
 use roost_storage::retention::{ExpirySearch, ReleaseSearch, TrimSearch};
 use roost_storage::store::Store;
 use roost_storage::streams::StreamSearch;
@@ -112,7 +112,7 @@ impl Jobs {
                     steps => (steps, false),
                 },
                 Scan::Names => match view.has_unindexed_names()? {
-                    true => (vec![Command::IndexNames], false),
+                    true => (vec![Command::Retired(Retired::IndexNames)], false),
                     false => (Vec::new(), true),
                 },
                 Scan::Reports => match view.expired_reports(now_ms)? {

@@ -4,7 +4,7 @@
 //! encodes a setting as a metadata record.
 
 use roost_generator::{Burst, Generator, Kind, Options, Rng};
-use roost_storage::command::{Actor, Command};
+use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::limits::{DEDUP_WINDOW_MS, TARGET_BATCH_BYTES};
 use roost_storage::messages::MAX_TTL_MS;
 use roost_storage::retention::{EXPIRED_KEPT_MS, EvictStep, EvictionSurvey, Kept, Retention};
@@ -268,7 +268,10 @@ impl<'a> Plan<'a> {
         ]);
         let busiest = self.generator.users().iter().max_by_key(|who| self.harness.model.tail(who));
         let (user, keeps_messages) = (busiest.unwrap().clone(), self.rng.chance(50));
-        self.apply(1, vec![Command::DeleteUser { user: user.clone(), keeps_messages }]);
+        self.apply(
+            1,
+            vec![Command::Retired(Retired::DeleteUser { user: user.clone(), keeps_messages })],
+        );
         self.run(Job::Indexing);
         self.run(Job::Erasure);
         self.take(Step::Check);

@@ -1,6 +1,6 @@
 //! Fixed runs for states that generated ones rarely reach.
 
-use roost_storage::command::{Actor, Attempt, Command, Outcome, Rejection, Reply};
+use roost_storage::command::{Actor, Attempt, Command, Outcome, Rejection, Reply, Retired};
 use roost_storage::files::{FileRef, Files, Part};
 use roost_storage::imports::{
     self, Details, FormerMember, Import, ImportedMember, ImportedMessage, Position, Source,
@@ -100,7 +100,7 @@ fn a_purged_message_is_as_old_as_a_later_one_after_the_clock_was_set_back() {
     for name in ["2", "3"] {
         run(&mut harness, send("a", id.as_str(), name, "later")).unwrap();
     }
-    run(&mut harness, Command::Release { conversation: id, to: 2 }).unwrap();
+    run(&mut harness, Command::Retired(Retired::Release { conversation: id, to: 2 })).unwrap();
     let value = Some(Kept { items: None, ms: Some(2 * HOUR_MS as u64) }.note());
     run(&mut harness, Command::Note { about: MetadataKey::Queue(user("b")), value }).unwrap();
     for (hours, trimmed) in [(1, 0), (2, item)] {
@@ -157,7 +157,7 @@ fn a_delivered_file_matches_the_model_at_each_step_of_its_senders_deletion() {
             extras: Extras { files, ..Extras::default() },
         };
         [
-            Command::BeginFile { owner: user.clone(), upload, quota: u64::MAX },
+            Command::Retired(Retired::BeginFile { owner: user.clone(), upload, quota: u64::MAX }),
             Command::AddParts { id: file, offset: 0, first: 0, parts: vec![Part::of(b"a", 0)] },
             Command::Post { user, client_id, attempt: Attempt(0), asked: None, wanted },
         ]
@@ -166,8 +166,8 @@ fn a_delivered_file_matches_the_model_at_each_step_of_its_senders_deletion() {
     // The newest message keeps its slot when it is purged, so the deletion still visits it.
     for command in post("b", 1).into_iter().chain(post("a", 2)).chain([
         Command::Retain { actor: Actor::Admin, conversation: id.clone(), retention },
-        Command::Release { conversation: id.clone(), to: 2 },
-        Command::DeleteUser { user: user("a"), keeps_messages: false },
+        Command::Retired(Retired::Release { conversation: id.clone(), to: 2 }),
+        Command::Retired(Retired::DeleteUser { user: user("a"), keeps_messages: false }),
     ]) {
         run(&mut harness, command).unwrap();
     }
@@ -178,7 +178,8 @@ fn a_delivered_file_matches_the_model_at_each_step_of_its_senders_deletion() {
     assert_eq!(messages_with_files(&harness), [1, 2]);
     assert!((0..100).any(|_| {
         harness.take(&Step::Check);
-        run(&mut harness, Command::Erase { user: user("a") }) == Ok(Reply::Deleted)
+        run(&mut harness, Command::Retired(Retired::Erase { user: user("a") }))
+            == Ok(Reply::Deleted)
     }));
     assert_eq!(messages_with_files(&harness), [1]);
     harness.finish();

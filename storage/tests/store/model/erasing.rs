@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::conversations::ConversationKind;
-use roost_storage::legacy::MAX_TRACES;
 use roost_storage::members::{MemberChange, Role};
 use roost_storage::messages::Message;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::relations::{Relation, RelationUpdate};
+use roost_storage::replay::MAX_TRACES;
 use roost_storage::retention::TRIM_STEP;
 use roost_storage::store::MetadataKey;
 use roost_storage::users::{

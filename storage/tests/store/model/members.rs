@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
 use roost_storage::conversations::ConversationKind;
 use roost_storage::governance::Permission;
-use roost_storage::legacy::MAX_MEMBERS_WITHOUT_STREAMS;
 use roost_storage::limits::MAX_FAN_OUT;
 use roost_storage::members::{
     MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES, MemberChange, Role,
 };
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::notifications::Preferences;
+use roost_storage::replay::MAX_MEMBERS_WITHOUT_STREAMS;
 use roost_storage::retention::Retention;
 
 use super::people::is_permitted;

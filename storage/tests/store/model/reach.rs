@@ -198,7 +198,7 @@ impl Model {
             return Err(unsupported_version());
         }
         let before = self.user_revocations(&user);
-        let mut outcome = self.command(change.clone().for_user(user.clone()));
+        let mut outcome = self.command(roost_generator::own_change(&user, change));
         let Some(old) = self.access_state.admins.get(&user).copied() else {
             if !by_admin && self.user_revocations(&user) != before {
                 self.access_state.admins.insert(user, before);

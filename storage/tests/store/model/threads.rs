@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use roost_storage::command::{Actor, Command, Outcome, Rejection, Reply};
+use roost_storage::command::{Actor, Command, Outcome, Rejection, Reply, Retired};
 use roost_storage::governance::Permission;
 use roost_storage::messages::{
     Amendment, Extras, MAX_BODY_BYTES, MAX_OWN_UNREAD, Message, PostRequest, Progress,
@@ -56,13 +56,13 @@ impl Threads {
             Command::Post { wanted: PostRequest::Message { target, extras, .. }, .. } => {
                 uses_v10(target, extras)
             }
-            Command::Deliver { answers, .. } => {
+            Command::Retired(Retired::Deliver { answers, .. }) => {
                 answers.iter().any(|it| uses_v10(&it.target, &Extras::default()))
             }
             Command::DeliverFull { answers, .. } => {
                 answers.iter().any(|it| uses_v10(&it.answer.target, &it.extras))
             }
-            Command::Describe { wanted, .. } => wanted.terms.is_open.is_some(),
+            Command::Retired(Retired::Describe { wanted, .. }) => wanted.terms.is_open.is_some(),
             Command::EndStreaming(_)
             | Command::ReportMessage(_)
             | Command::PostKeepingUnread { .. }
@@ -70,17 +70,17 @@ impl Threads {
             {
                 return Err(unsupported_version());
             }
-            Command::IndexExpiry if !self.supports_expiry_index => {
+            Command::Retired(Retired::IndexExpiry) if !self.supports_expiry_index => {
                 return Err(unsupported_version());
             }
-            Command::Create(_)
-            | Command::Amend(_)
+            Command::Retired(Retired::Create(_))
+            | Command::Retired(Retired::Amend(_))
             | Command::Join { .. }
             | Command::Report { .. }
             | Command::CloseReport(_)
             | Command::ExpireReports
             | Command::Seen(_)
-            | Command::IndexNames => true,
+            | Command::Retired(Retired::IndexNames) => true,
             _ => false,
         };
         if needs_v10 && !self.is_supported { Err(unsupported_version()) } else { Ok(()) }

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use compact_str::CompactString;
 use roost_generator::Kind;
-use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Outcome, Rejection};
+use roost_storage::command::{
+    Actor, Attempt, Command, Condition, Ground, Outcome, Rejection, Retired,
+};
 use roost_storage::conversations::MAX_NAME_BYTES;
 use roost_storage::devices::DeviceKind;
 use roost_storage::files::{FILES_PER_STEP, MAX_PARTS_PER_COMMAND};
-use roost_storage::legacy::MAX_TRACES;
 use roost_storage::limits::*;
 use roost_storage::members::{MAX_MEMBERS_PER_COMMAND, MuteOrBan, Role};
 use roost_storage::messages::{
@@ -20,6 +21,7 @@ use roost_storage::model::{ConversationId, UserId};
 use roost_storage::notifications::PreferencesUpdate;
 use roost_storage::reactions::MAX_REACTION_BYTES;
 use roost_storage::relations::{MAX_GREETING_BYTES, RelationUpdate};
+use roost_storage::replay::MAX_TRACES;
 use roost_storage::retention::EvictStep;
 use roost_storage::store::NEWEST_VERSION;
 use roost_storage::streams::MEMBERS_PER_STEP;
@@ -224,8 +226,8 @@ impl Seen {
                 self.actor(actor, conversation);
                 self.size("members", members.len(), MAX_MEMBERS_PER_COMMAND);
             }
-            Command::Create(creation) => self.detailed_creation(creation),
-            Command::Amend(amendment) => self.amendment(amendment),
+            Command::Retired(Retired::Create(creation)) => self.detailed_creation(creation),
+            Command::Retired(Retired::Amend(amendment)) => self.amendment(amendment),
             Command::Report { reporter, subject, reason } => self.report(reporter, subject, reason),
             Command::EndStreaming(end) => self.streaming_end(end),
             Command::ReportMessage(report) => self.message_report(report),
@@ -238,7 +240,7 @@ impl Seen {
             Command::AttachMedia { conversation: _, seq, file } => self.media(*seq, file.is_some()),
             Command::ExpirePushToken { user, device, at_ms } => self.expiry(user, device, *at_ms),
             Command::ExpireReports | Command::CollectGarbage => {}
-            Command::IndexNames | Command::IndexExpiry => {}
+            Command::Retired(Retired::IndexNames) | Command::Retired(Retired::IndexExpiry) => {}
             Command::Forwarded(run) => {
                 const LIMIT: u32 = MAX_BATCH_COMMANDS as u32;
                 self.number("origin", run.origin);
@@ -287,7 +289,7 @@ impl Seen {
                     Revision::Edit { body } => self.size("body", body.len(), MAX_BODY_BYTES),
                 );
             }
-            Command::Read { user, conversation, seq }
+            Command::Retired(Retired::Read { user, conversation, seq })
             | Command::ReadPrivately { user, conversation, seq } => {
                 self.user("user", user);
                 self.conversation(conversation);
@@ -321,14 +323,16 @@ impl Seen {
                 self.maybe_number("after", *after);
             }
             Command::RemoveWebhook { id } => self.id("id", id.as_str()),
-            Command::Deliver { id, taken, next, answers } => {
+            Command::Retired(Retired::Deliver { id, taken, next, answers }) => {
                 self.delivery(id, (*taken, *next), answers.iter());
             }
             Command::DeliverFull { id, taken, next, answers } => {
                 self.full_delivery(id, (*taken, *next), answers);
             }
             Command::ShortenCall { id, next, to } => self.shorten_call(id, *next, *to),
-            Command::SignOut { user, device, at_ms } => self.sign_out(user, device, *at_ms),
+            Command::Retired(Retired::SignOut { user, device, at_ms }) => {
+                self.sign_out(user, device, *at_ms);
+            }
             Command::ChangeAccess { user, change, by_admin } => self.access(user, change, by_admin),
             Command::EraseReactions { messages, completes_index } => {
                 let max = roost_storage::reactions::MAX_ERASED_REACTIONS;
@@ -339,7 +343,7 @@ impl Seen {
                 self.flag("binds", matches!(change, roost_storage::users::SignInChange::Bind(_)));
             }
             Command::SetLimits { user: _, limits } => self.flag("has limits", limits.is_some()),
-            Command::Suspend { user, on } => {
+            Command::Retired(Retired::Suspend { user, on }) => {
                 self.user("user", user);
                 self.flag("on", *on);
             }
@@ -354,7 +358,7 @@ impl Seen {
                 self.size("reaction", reaction.len(), MAX_REACTION_BYTES);
                 self.flag("on", *on);
             }
-            Command::Describe { actor, conversation, version, wanted } => {
+            Command::Retired(Retired::Describe { actor, conversation, version, wanted }) => {
                 self.actor(actor, conversation);
                 self.maybe_number("version", *version);
                 self.description(wanted);
@@ -400,7 +404,7 @@ impl Seen {
                 self.maybe_flag("unread", unread);
                 self.maybe_number("cleared_to", cleared_to);
             }
-            Command::Trim { user, head } | Command::TrimDue { user, head } => {
+            Command::Retired(Retired::Trim { user, head }) | Command::TrimDue { user, head } => {
                 self.user("user", user);
                 self.number("head", *head);
             }
@@ -408,7 +412,8 @@ impl Seen {
                 self.actor(actor, conversation);
                 self.retention(*retention);
             }
-            Command::Release { conversation, to } | Command::ReleaseDue { conversation, to } => {
+            Command::Retired(Retired::Release { conversation, to })
+            | Command::ReleaseDue { conversation, to } => {
                 self.conversation(conversation);
                 self.number("to", *to);
             }
@@ -437,7 +442,7 @@ impl Seen {
                     },
                 );
             }
-            Command::DeleteUser { user, keeps_messages } => {
+            Command::Retired(Retired::DeleteUser { user, keeps_messages }) => {
                 self.user("user", user);
                 self.flag("keeps_messages", *keeps_messages);
             }
@@ -465,7 +470,7 @@ impl Seen {
                 self.user("user", user);
                 variant!(self, "work", *work, 0, 1..ERASE_WORK, ERASE_WORK, _);
             }
-            Command::IndexUsers { found, done } => {
+            Command::Retired(Retired::IndexUsers { found, done }) => {
                 self.size("found", found.len(), MAX_TRACES);
                 self.flag("done", *done);
                 for (user, trace) in found {
@@ -485,7 +490,7 @@ impl Seen {
                 self.conversation(conversation);
                 self.size("step", *members as usize, MEMBERS_PER_STEP as usize);
             }
-            Command::BeginFile { owner, upload, quota } => {
+            Command::Retired(Retired::BeginFile { owner, upload, quota }) => {
                 self.user("owner", owner);
                 self.upload(upload);
                 self.flag("has a quota", *quota < u64::MAX);
@@ -510,7 +515,9 @@ impl Seen {
             | Command::Govern { .. }
             | Command::EditVersion(_) => self.governed(command),
             Command::TrimStream { conversation } => self.conversation(conversation),
-            Command::RestoreUser { user } | Command::Erase { user } => self.user("user", user),
+            Command::RestoreUser { user } | Command::Retired(Retired::Erase { user }) => {
+                self.user("user", user);
+            }
         }
     }
 }

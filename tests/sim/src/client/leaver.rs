@@ -13,7 +13,7 @@ use roost_protocol::{
     Pull, Request, Response, SendMessage, Target, build,
 };
 use roost_storage::Fault;
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Retired};
 use roost_storage::model::UserId;
 use tokio::time::sleep;
 
@@ -80,7 +80,9 @@ impl DeletionScenario {
         let delete = async {
             backend.sleep_until(at_ms).await;
             let op = Op::DeleteUser { user: GUEST.to_owned(), keeps_messages };
-            backend.record(op, Command::DeleteUser { user: guest(), keeps_messages }).await;
+            backend
+                .record(op, Command::Retired(Retired::DeleteUser { user: guest(), keeps_messages }))
+                .await;
         };
         tokio::join!(self.write(group), delete);
         let store = &backend.store;

@@ -12,7 +12,7 @@ use roost_protocol::{
     Report, Request, Response, SendMessage, Signal, Target, build,
 };
 use roost_storage::Fault;
-use roost_storage::command::{Attempt, Command, Reply};
+use roost_storage::command::{Attempt, Command, Reply, Retired};
 use roost_storage::conversations::{ConversationKind, Creation, Details, Terms};
 use roost_storage::limits::DEDUP_WINDOW_MS;
 use roost_storage::messages::Progress;
@@ -63,7 +63,8 @@ impl Streamer {
             by_back_end: true,
             details: Details { key: Some(STREAMER.into()), terms, ..Details::default() },
         };
-        let created = backend.retry_until_known(Command::Create(Box::new(creation))).await;
+        let created =
+            backend.retry_until_known(Command::Retired(Retired::Create(Box::new(creation)))).await;
         let created = created.expect("the creation is valid");
         let Reply::Created { conversation, .. } = created.reply else { unreachable!("a creation") };
         let newest = Arc::default();
