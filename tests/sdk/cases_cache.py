@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-import json
 from operator import itemgetter
 from typing import Any
 
@@ -205,21 +204,15 @@ async def case_late_corruption(rig: Rig) -> None:
     assert (await rig.history(conversation))[-1]["body"] == "waiting"
 
 
-async def case_older_node(rig: Rig) -> None:
-    """Without activity times and logout keys, the list has its order, and the token is removed."""
+async def case_logout_without_key(rig: Rig) -> None:
+    """A logout removes the push token also if no node has issued a logout key."""
 
-    def strip_new_fields(fields: Json) -> Json:
-        return {
-            key: fields[key]
-            for key in fields.keys() - {"active_at_ms", "stale_at_ms", "logout_key"}
-        }
+    def without_key(frame: Json) -> list[Json]:
+        frame.get("ok", {}).pop("logout_key", None)
+        return [frame]
 
-    rig.rewrite = lambda frame: [json.loads(json.dumps(frame), object_hook=strip_new_fields)]
-    await rig.fill((await rig.groups(5))[:2], 2)
+    rig.rewrite = without_key
     await rig.begin()
-    await eventually(rig.compare)
-    await rig.groups(1)
-    await eventually(rig.compare)
     await rig.call("set_push", token=rig.user, service="fcm")
     assert (await rig.call("logout"))["done"]
     assert not rig.backend.request("GET", f"/v1/users/{rig.user}/devices")["devices"][0].get("push")

@@ -84,14 +84,14 @@ async def case_return_reads_nothing(rig: Rig) -> None:
         await rig.call("sync")
         return rig.requests["conversations"] + rig.requests["conversation"]
 
-    def as_older_node(frame: Json) -> list[Json]:
+    def without_cache_valid(frame: Json) -> list[Json]:
         frame.get("ok", {}).pop("cache_valid", None)
         return [frame]
 
     [group] = await rig.groups(1)
     await rig.open()
     await rig.call("sync")
-    for rewrite, expected in ((rig.rewrite, 0), (as_older_node, 1)):
+    for rewrite, expected in ((rig.rewrite, 0), (without_cache_valid, 1)):
         await rig.call("close")
 
         def write_before_row(frame: Json, rewrite: Rewrite = rewrite) -> list[Json]:

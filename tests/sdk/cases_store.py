@@ -371,15 +371,15 @@ async def case_reused_name_copies(rig: Rig) -> None:
     This also holds for a store that recorded no owner.
     """
 
-    def as_older_node(frame: Json) -> list[Json]:
+    def without_owner(frame: Json) -> list[Json]:
         for field in ("logout_key", "previous_owner_deleted_at_ms"):
             frame.get("ok", {}).pop(field, None)
         return [frame]
 
     await rig.receive("for the first owner")
-    as_current_node = rig.rewrite
+    unchanged = rig.rewrite
     for number, (rewrite, is_reused) in enumerate(
-        product([as_current_node, as_older_node], [True, False])
+        product([unchanged, without_owner], [True, False])
     ):
         await reuse_name(rig)
         rig.rewrite, rig.store = rewrite, rig.store.with_suffix(f".{number}")
@@ -399,7 +399,7 @@ async def case_reused_name_copies(rig: Rig) -> None:
             rig.backend.request("DELETE", f"{path}/{device['id']}")
             rig.token = rig.backend.create_token(rig.user).token
         await rig.act(rig.peer, "send", **group, body="hello")
-        rig.rewrite = as_current_node
+        rig.rewrite = unchanged
         await rig.open()
         await rig.call("view")
         await rig.call("sync")

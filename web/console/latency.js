@@ -8,7 +8,7 @@ const time = (ms) =>
   ms == null ? '–' : `${ms.toLocaleString(tag(), { maximumFractionDigits: ms < 10 ? 1 : 0 })} ms`
 
 /**
- * The latency rows. Empty for an older node, which reports none.
+ * The latency rows. Empty if the node reports none.
  * @param {Pick<import('./watch.js').NodeStatus, 'latency'>} view @returns {[string, string][]}
  */
 export function latencyFacts({ latency }) {

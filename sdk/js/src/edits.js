@@ -14,7 +14,7 @@ const MAX_ACCEPTED = 1_000
 /** Whether an edit was refused because its message had changed. @param {Outgoing} entry */
 export const isConflict = ({ operation, error }) => operation === 'edit' && error === 'already_exists'
 
-/** The version that an edit can depend on, if any. Nodes before 0.1.5 report none. @param {Partial<Message>} message */
+/** The version that an edit can depend on, if any. A message last edited before 0.1.5 has none. @param {Partial<Message>} message */
 const versionOf = ({ streaming, version, edited_at_ms }) =>
   streaming ? undefined : (version ?? (edited_at_ms ? undefined : 0))
 

@@ -5,28 +5,16 @@
 export const MARKED = ['conversations', 'conversation', 'history']
 
 export class Marks {
-  /** The newest one of the queue, for nodes that report no other. @type {string | undefined} */
-  #mark
   /** @type {Pick<import('./types.js').Position, 'cache_mark' | 'cache_applied'>} */
   #cache = {}
   /** Until the store has started over, it must keep the marks that showed the restore. */
   #isRestored = false
 
-  /** @param {import('./types.js').Position | undefined} position @param {{ restored?: boolean }} answer @param {string} [mark] */
-  connected(position, { restored = false }, mark) {
+  /** @param {import('./types.js').Position | undefined} position @param {{ restored?: boolean }} answer */
+  connected(position, { restored = false }) {
     const { cache_mark, cache_applied } = (!restored && position) || {}
     this.#cache = { cache_mark, cache_applied }
     this.#isRestored = restored
-    this.#mark = restored ? undefined : mark
-  }
-
-  disconnected() {
-    this.#mark = undefined
-  }
-
-  /** @param {{ mark?: string }} push */
-  pushed({ mark }) {
-    this.#mark &&= mark
   }
 
   /** @param {{ mark?: string, applied?: number }} response to one of `MARKED` */
@@ -40,15 +28,11 @@ export class Marks {
     return Boolean(position) && !this.#isRestored && position?.cache_mark !== this.#cache.cache_mark
   }
 
-  /** Adds the newest marks to a transaction. @param {import('./types.js').Changes} changes @param {import('./state.js').State} state */
+  /** Adds the newest `cache_mark` to a transaction. @param {import('./types.js').Changes} changes @param {import('./state.js').State} state */
   stamp(changes, state) {
     if (changes.reset) this.#isRestored = false
-    const hasGrown = changes.conversations?.some(
-      ({ id, tail }) => tail > (state.conversations.get(id)?.tail ?? -1),
-    )
-    const mark = this.#mark
-    const position = changes.position ?? (((mark && hasGrown) || this.isAhead(state)) && state.position)
+    const position = changes.position ?? (this.isAhead(state) && state.position)
     if (!position || this.#isRestored) return changes
-    return { ...changes, position: { ...position, ...(mark && { mark }), ...this.#cache } }
+    return { ...changes, position: { ...position, ...this.#cache } }
   }
 }

@@ -113,9 +113,8 @@ class Job {
       ...start,
     })
     if (!answer.resumed || hasNewOwner(state, answer) || answer.tail - after > MAX_ITEMS) return
-    marks.connected(state.position, answer, answer.mark)
+    marks.connected(state.position, answer)
     const page = await connection.request('pull', { after, limit: MAX_ITEMS, linearizable: true })
-    marks.pushed(page)
     /** @type {import('./types.js').Item[]} */
     const items = page.items
     if (items[0]?.seq !== after + 1) return

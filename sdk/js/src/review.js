@@ -75,9 +75,7 @@ export function reviewAt(row) {
  */
 export function mergeSummary(local, summary, requested_ms) {
   const ends = local.ends?.filter((end) => end > requested_ms)
-  const row = { ...local, review: undefined, ends }
-  // `ends` is capped, so more unread messages may expire after its last entry.
-  if (local.ends?.length && !ends?.length) row.ends_known = false
+  const row = { ...local, review: undefined, ends, ends_known: true }
   if (summary && summary.tail >= row.tail) {
     Object.assign(row, Object.fromEntries(REVIEWED.map((name) => [name, summary[name]])))
     if (row.unconfirmed === 'overdue') row.unconfirmed = undefined
@@ -86,15 +84,11 @@ export function mergeSummary(local, summary, requested_ms) {
     row.rank_ms = rank(row)
     row.active_ms = Math.max(row.active_ms, summary.active_ms)
     row.with = summary.with ?? row.with
-    if (summary.ends_known) {
-      row.ends_known = true
-      addEnds(
-        row,
-        (summary.ends ?? []).map((end) => ({ expires_at_ms: Math.max(end, requested_ms + 1) })),
-      )
-    }
+    addEnds(
+      row,
+      (summary.ends ?? []).map((end) => ({ expires_at_ms: Math.max(end, requested_ms + 1) })),
+    )
   }
-  row.ends_known ||= !row.unread
   if (hasExpired(row.last, requested_ms)) row.last = null
   if ((row.muted_until_ms ?? Infinity) <= requested_ms) row.muted_until_ms = undefined
   return readBy(row, {})

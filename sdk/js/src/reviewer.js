@@ -10,7 +10,6 @@ import { addKept, hasExpired, mergeSummary, ranked, reviewAt } from './review.js
  * @typedef {import('./types.js').Message} Message
  * @typedef {object} Responses the server's responses for one conversation
  * @property {Conversation} [remote] its summary
- * @property {Message[]} [unread] the oldest unread messages
  * @property {import('./lookups.js').Page} [older] messages that the device is about to have the only copy of
  */
 
@@ -63,27 +62,17 @@ export class Reviewer {
 
   /** @param {Connection} connection @param {Conversation} row @returns {Promise<Responses>} */
   async #fetch(connection, row) {
-    const { id, from, read, unread, ends_known } = row
+    const { id, from } = row
     /** @type {Responses} */
     const responses = {}
     if (needsBackfill(row)) responses.older = await lookups.fetchPage(connection, id, { before: from })
-    const summary = () => lookups.fetchConversation(connection, id, this.parts.state.user)
-    const remote = await summary()
-    if (!unread || ends_known || (remote?.ends_known && remote.tail >= row.tail))
-      return { ...responses, remote }
-    // Nodes up to 0.1.3 report no next expiry. The counts are read last, since a message may expire in between.
-    responses.unread = (await lookups.fetchPage(connection, id, { after: read })).messages
-    return { ...responses, remote: await summary() }
+    return { ...responses, remote: await lookups.fetchConversation(connection, id, this.parts.state.user) }
   }
 
   /** @param {Conversation} local @param {Responses} responses @param {number} requested_ms */
-  async #reviewed(local, { remote, unread, older }, requested_ms) {
+  async #reviewed(local, { remote, older }, requested_ms) {
     const { state, page } = this.parts
     const row = mergeSummary(local, remote, requested_ms)
-    if (unread) {
-      row.ends_known = true
-      addEnds(row, unread, requested_ms)
-    }
     if (older) row.from = Math.min(row.from, older.from)
     if (!keptTo(row)) return row
     const stored = await page(row.id, Infinity, Math.max(0, row.tail - row.read) + SCAN_LIMIT)

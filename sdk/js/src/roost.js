@@ -805,7 +805,7 @@ export class Roost {
     const farewell = async () => {
       const hasKey = device.state.position?.logout_key
       if (!hasKey) device.reconnect()
-      // An older node gives no key, and a proxy may not forward it.
+      // A node may have given no key, and a proxy may not forward it.
       const steps = [unsubscribe(device), ...(hasKey && !device.isOnline ? [] : [this.setPush(null)])]
       await within(hasKey ? LOGOUT_OFFLINE_MS : wait, Promise.all(steps.map((step) => step.catch(() => {}))))
     }

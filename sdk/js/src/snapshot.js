@@ -31,7 +31,7 @@ export function hasNewOwner({ position, conversations }, { cursor, previous_owne
 }
 
 /**
- * The fields of a `connect` response that are stored with the position. Older nodes send neither.
+ * The fields of a `connect` response that are stored with the position. A node omits the key while it cannot issue one.
  * @param {import('./state.js').State} state @param {Start} start
  */
 export const loginOf = ({ position }, { logout_key, previous_owner_deleted_at_ms = 0 }) =>

@@ -79,14 +79,8 @@ export class Stream {
     if (!message) throw new RoostError('not_found', 'there is no such message')
     const { conversation, seq, interrupted, ...rest } = message
     const data = without(message.data, STATUS, SOURCES)
-    const { at_ms, version } = await this.#channel.edit({
-      conversation,
-      seq,
-      client_id,
-      streaming: true,
-      data,
-    })
-    if (!version) throw new RoostError('unsupported', 'nodes before 0.1.5 cannot restart a message')
+    const edited = await this.#channel.edit({ conversation, seq, client_id, streaming: true, data })
+    const { at_ms, version } = /** @type {Required<typeof edited>} */ (edited)
     const isRepeated = version <= (message.version ?? 0)
     // An earlier attempt was completed, or another run has followed it.
     if (isRepeated && (message.edited_at_ms !== at_ms || !(message.streaming || interrupted))) {

@@ -267,12 +267,7 @@ export class Sync {
     const members = []
     for (let after; ; ) {
       /** @type {{ members: Member[], more?: boolean, next?: string }} */
-      const page = await this.#calls
-        .make('members', { conversation: id, after, limit: 500 })
-        .catch((error) => {
-          if (error.code === 'unknown_operation') return this.#known(id)
-          throw error
-        })
+      const page = await this.#calls.make('members', { conversation: id, after, limit: 500 })
       members.push(...page.members)
       if (!page.more) break
       after = page.next
@@ -284,21 +279,6 @@ export class Sync {
         readBy(row, Object.fromEntries(others.map(({ user, read }) => [user, read])))
     })
     return members
-  }
-
-  /** Whom this device has seen in a conversation: nodes of version 0.1 tell no more. @param {string} id */
-  #known(id) {
-    const { with: other, reads = {}, read } = this.state.conversations.get(id) ?? {}
-    const others = new Set([...Object.keys(reads), other ?? this.state.user])
-    others.delete(this.state.user)
-    const member = (/** @type {string} */ user, read = 0) => ({
-      user,
-      role: /** @type {const} */ ('member'),
-      read,
-    })
-    return {
-      members: [member(this.state.user, read), ...[...others].map((user) => member(user, reads[user]))],
-    }
   }
 
   /** @param {{ conversation: string, seq: number }} message */
@@ -462,7 +442,6 @@ export class Sync {
       connection.pulse.extra = this.#opened?.pulse.extra ?? 0
       this.#opened = connection
       Object.assign(connection, { onMark: this.#marks.read, log: this.parts.log })
-      this.#marks.disconnected()
       this.#isDeclaredHidden = this.parts.isHidden()
       const position = state.position
       const { after, mark, cache_mark, applied } = position ?? {}
@@ -483,7 +462,7 @@ export class Sync {
           throw error
         })
       connection.pulse.connected(platform.now())
-      this.#marks.connected(state.position, answer, (this.#inbox[this.#inbox.length - 1] ?? answer).mark)
+      this.#marks.connected(state.position, answer)
       tokens.ahead_ms = answer.server_time_ms - Date.now()
       if (!this.#running) return
       await logouts.reclaim(() => connection.request('set_push', { token: null }))
@@ -496,7 +475,7 @@ export class Sync {
         this.#calls.use()
       }
       const isUsable = position && !position.emptied && !this.#isDamaged && answer.resumed && isSameOwner
-      if (!isUsable || !window || answer.tail - position.after > maxBacklog)
+      if (!isUsable || !window)
         return await this.#begin(connection, this.#isDamaged ? { ...answer, changes: undefined } : answer)
       const login = loginOf(state, answer)
       if (login && (login.logout_key !== position.logout_key || login.owner_since !== position.owner_since))
@@ -594,7 +573,6 @@ export class Sync {
       return this.#showProfiles({ profiles: [[user, profile]] })
     }
     if (!push.items) return this.parts.tell(push)
-    this.#marks.pushed(push.items)
     this.#inbox.push(push.items)
     this.#take()
   }

@@ -14,8 +14,6 @@ import { FailingStore, pageOf } from './stores.js'
  * @property {(network: Phone['network']) => void} [network] called on each network change
  */
 
-const NEWER_FIELDS = /,"(times|max_backlog|logout_key|changes|mark)":\w+|,"cache_mark":"[^"]*"/g
-
 /** @type {Host} */
 const NODE = { start: (options) => new Roost(options), stop: (roost) => roost.close() }
 
@@ -47,8 +45,6 @@ export class Phone {
   network = 'up'
   /** Called with each request and its connection's start time. @type {(request: Record<string, any>, since: number) => void} */
   onrequest = () => {}
-  /** Whether requests lose the fields that nodes up to 0.1.3 ignore. */
-  hasOldNode = false
   /** Whether the queue's pushes are lost on their way. */
   dropsItems = false
   /** @type {Set<NodeWebSocket>} */
@@ -80,7 +76,7 @@ export class Phone {
       /** @override @param {string} text */
       send(text) {
         phone.onrequest(JSON.parse(text), this.#since)
-        super.send(phone.hasOldNode ? text.replace(NEWER_FIELDS, '') : text)
+        super.send(text)
       }
     }
     this.options = { ...options, store: this.store, WebSocket }

@@ -120,7 +120,6 @@ export class Scenario {
       },
       this.platform ? host(this.platform, this.seed) : pages(this.#hasTabs),
     )
-    this.#phone.hasOldNode = this.seed % 5 === 4
     const { store } = this.#phone
     this.#phone.onrequest = (request, since) => {
       if (!this.platform && request.ack?.seq > store.after) this.#premature.push(request.ack.seq)

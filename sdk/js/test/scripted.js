@@ -9,6 +9,12 @@ export const token = (user) =>
 
 const CONNECTED = { node: 1, head: 1, tail: 0, cursor: 0, resumed: true, applied: 1, mark: 'm' }
 
+/** @param {{ after?: number, max_backlog?: number }} request @param {object} said */
+function connected({ after = Infinity, max_backlog = Infinity }, said) {
+  const ok = { ...CONNECTED, server_time_ms: Date.now(), ...said }
+  return ok.tail - after > max_backlog ? { ...ok, limits: { window: 0 } } : ok
+}
+
 export class ScriptedNode {
   /** What clients asked, in order. @type {{ operation: string, fields: any }[]} */
   asked = []
@@ -48,7 +54,7 @@ export class ScriptedNode {
           node.asked.push({ operation, fields })
           const said = node.answers[operation]?.(fields)
           if (!said) return
-          const ok = operation === 'connect' ? { ...CONNECTED, server_time_ms: Date.now(), ...said } : said
+          const ok = operation === 'connect' ? connected(fields, said) : said
           setTimeout(() => this.hear('code' in said ? { id, error: said } : { id, ok }))
         }
 

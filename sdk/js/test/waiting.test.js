@@ -41,8 +41,8 @@ test('after a restore, no pending write affects a message that reuses its seq', 
 async function assertRestoreIsDetected(node, roost) {
   await until('the message', () => roost.conversations.value[0]?.last?.body === 'after the backup')
   Object.assign(node.answers, withBob([message(10, 'another')], { tail: 10 }), {
-    connect: (/** @type {{ mark?: string }} */ { mark }) =>
-      mark === 'lost' ? { resumed: false, restored: true } : {},
+    connect: (/** @type {{ mark?: string, cache_mark?: string }} */ { mark, cache_mark }) =>
+      [mark, cache_mark].includes('lost') ? { resumed: false, restored: true } : {},
     recall: () => ({ code: 'wrong_message' }),
   })
   node.socket.onclose({})
@@ -59,7 +59,7 @@ for (const isNew of [true, false])
     Object.assign(node.answers, {
       connect: () => ({ tail: 50_000, mark: 'lost' }),
       conversations: (/** @type {{ after?: string }} */ { after }) =>
-        !after && { ...page, more: true, next: 'n' },
+        !after && { ...page, more: true, next: 'n', applied: 3, mark: 'lost' },
     })
     if (!isNew) node.socket.onclose({})
     await assertRestoreIsDetected(node, roost)
@@ -75,7 +75,7 @@ test('a restore is detected when a summary was ahead of the applied items', asyn
     const items = [{ ...item(2, 'later'), conversation: 'g-1' }]
     setTimeout(() => node.socket.hear({ items: { items, applied: 3, mark: 'lost' } }))
     delete node.answers.conversations
-    return page
+    return { ...page, applied: 3, mark: 'lost' }
   }
   node.push(item(1, 'in the backup'))
   await assertRestoreIsDetected(node, roost)

@@ -148,8 +148,7 @@ final class ConnectionManager {
     if (cache.hasNewOwner(connected) || (after != null && !isResumed && !canSkip)) {
       return Fetcher(cache, connection).fullResync(connected, restores);
     }
-    final skips =
-        after == null || !isResumed || meta.limits['window'] == 0 || connected.integer('tail') - after > _maxBacklog;
+    final skips = after == null || !isResumed || meta.limits['window'] == 0;
     await cache.write(() {
       if (!connected.flag('cache_valid')) cache.doubtNewerRows();
       for (final conv in cache.conversations.values) {

@@ -21,7 +21,7 @@ final class EditConditions {
   void apply(OutboxEntry entry) {
     final (edit, conv) = (entry.fields, _cache.conversations[entry.conversation]);
     final message = conv == null ? null : _cache.message(conv, edit.integer('seq'));
-    // Nodes before 0.1.5 report no version for an edited message.
+    // A message last edited before 0.1.5 has no version.
     final lacksVersion = message?['edited_at_ms'] != null && message?['version'] == null;
     if (lacksVersion && edit['version'] == 0) edit.remove('version');
     if (edit['version'] == null) {

@@ -182,7 +182,7 @@ final class Engine {
     final stopwatch = Stopwatch()..start();
     isLoggingOut = true;
     await _recordLogout(name);
-    // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
+    // Also remove the push token directly: there may be no logout key yet, and a proxy may not forward `/v1/logout`.
     connections.reclaim();
     final limitMs = cache.meta.logoutKey == null ? logoutMs : logoutMs ~/ 2;
     final isUnregistered = await succeeds(scope.wait(call('set_push', {}), timeoutMs: limitMs));

@@ -295,7 +295,7 @@ final class Fetcher {
       after = next;
     } while (after != null);
     final moved = await _fetchSummaries(_conversations.where((conv) => !listed.containsKey(conv.id)));
-    return [...moved..sort((a, b) => b.sortKey.compareTo(a.sortKey)), ...listed.values];
+    return [...moved, ...listed.values];
   }
 
   Future<List<Summary>> _fetchSummaries(Iterable<ConversationRecord> conversations) async {

@@ -295,7 +295,7 @@ final class Meta {
     after = seq;
     mark = source['mark'] as String?;
     applied = source.integer('applied');
-    // Older nodes send neither a logout key nor the previous owner's deletion time.
+    // A node omits the logout key while it cannot issue one.
     if (source['logout_key'] == null) return;
     ownerSince = max(ownerSince ?? 0, source.integer('previous_owner_deleted_at_ms', 0));
   }

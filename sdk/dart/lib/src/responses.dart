@@ -17,9 +17,7 @@ final class Summary {
   final int applied;
   final Conversation value;
 
-  /// Older nodes report neither `active_at_ms` nor `stale_at_ms`.
-  bool get hasTimes => json['active_at_ms'] != null;
-  int get sortKey => json.integer('active_at_ms', value.last?.atMs ?? 0) * sortKeysPerMs;
+  int get sortKey => json.integer('active_at_ms', 0) * sortKeysPerMs;
 }
 
 /// A response of `history`.
@@ -43,16 +41,12 @@ final class Page {
 /// writes here run inside a transaction. See "Reading rows" and "Reading pages" in docs/clients.md.
 extension Responses on Cache {
   void mergeList(List<Summary> list, int nodeTime) {
-    ConversationRecord? below;
-    for (final summary in list.reversed) {
-      final conv = mergeSummary(summary, nodeTime);
-      final minSortKey = below == null ? 0 : below.sortKey + (conv.id.compareTo(below.id) < 0 ? 0 : 1);
-      if (!summary.hasTimes) conv.sortKey = max(summary.sortKey, minSortKey);
-      below = conv;
+    for (final summary in list) {
+      mergeSummary(summary, nodeTime);
     }
   }
 
-  ConversationRecord mergeSummary(Summary summary, int nodeTime) {
+  void mergeSummary(Summary summary, int nodeTime) {
     final Conversation(:id, :tail, :last, :retention) = summary.value;
     final conv = markDirty(id);
     final old = conv.summary;
@@ -62,9 +56,7 @@ extension Responses on Cache {
       ..refresh.start()
       ..applied = summary.applied
       ..peer = isManaged(summary.json) ? null : summary.value.peer
-      ..sortKey = summary.hasTimes
-          ? summary.sortKey
-          : max(conv.sortKey, old == null ? nodeTime * sortKeysPerMs : summary.sortKey);
+      ..sortKey = summary.sortKey;
     delete(conv, 1, conv.clearedTo);
     delete(conv, tail + 1, infinity);
     conv.retainedUpTo = min(conv.retainedUpTo, tail);
@@ -79,7 +71,6 @@ extension Responses on Cache {
     if (last != null) put(conv, summary.json.object('last'));
     if ((old?.retention ?? Retention.forever) != retention) conv.purgeAt = 0;
     _recountUnread(conv, summary, nodeTime);
-    return conv;
   }
 
   /// Protects the messages that the server deletes on delivery, by raising `retainedUpTo`. This is saved with the
@@ -153,7 +144,7 @@ extension Responses on Cache {
   /// for when expiry next changes the summary.
   void _recountUnread(ConversationRecord conv, Summary reported, int nodeTime) {
     final summary = reported.value;
-    final stored = conv.retainedUpTo > 0 || (!reported.hasTimes && conv.purgeAt < infinity) ? messages(conv) : <Json>[];
+    final stored = conv.retainedUpTo > 0 ? messages(conv) : <Json>[];
     final unread = stored
         .map(Message.fromJson)
         .takeWhile((message) => message.seq > summary.read)
@@ -178,8 +169,6 @@ extension Responses on Cache {
       if (conv.summary?.last case final last?) conv.expiry(last),
       ?summary.mutedUntilMs,
       max(nodeTime + 1, reported.json.integer('stale_at_ms', infinity)),
-      if (!reported.hasTimes && conv.ttlMs != null && summary.unread > unread.length)
-        nodeTime + Duration.millisecondsPerMinute,
     ].where((end) => end > nodeTime).fold(infinity, min);
   }
 }

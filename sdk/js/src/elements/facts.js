@@ -112,7 +112,6 @@ export function rowModelOf(context, messages, index, view) {
       stop: !isObserving && mayStop(messages, index, user, view),
       regenerate:
         react &&
-        'regenerate' in client &&
         !mine &&
         !message.streaming &&
         isRegenerable(message) &&

@@ -23,7 +23,6 @@ const [CONTEXT_WIDTH, SHORT_CONTEXT_WIDTH] = [32, 12]
 /** @type {Record<string, import('./words.js').Key>} */
 const ERROR_LABELS = {
   forbidden: 'searchOff',
-  unknown_operation: 'searchOff',
   too_large: 'searchTooLong',
   rate_limited: 'searchTooOften',
   not_found: 'notMember',

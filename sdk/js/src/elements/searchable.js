@@ -15,7 +15,7 @@ export function searchable(client) {
       const { code } = await client
         .request('search', { text: 'roost', conversation: 'none', limit: 1 })
         .catch((error) => error)
-      live.set(code !== 'forbidden' && code !== 'unknown_operation')
+      live.set(code !== 'forbidden')
     })
   cache.set(client, live)
   return live

@@ -172,7 +172,7 @@ class Operations:
         newest_first: bool = False,
         label: str | None = None,
     ) -> Page[Conversation]:
-        """The user's conversations, or those with a `label`, which nodes before 0.1.5 ignore."""
+        """The user's conversations, or those with a `label`."""
         order = "activity" if newest_first else None
         ok = await self._link.call(
             "conversations", given(after=after, limit=limit, order=order, label=label)
@@ -215,7 +215,7 @@ class Operations:
     async def members(
         self, conversation: str, *, after: str | None = None, limit: int | None = None
     ) -> Page[Member]:
-        """Lists a conversation's members. Raises `UnknownOperation` on older nodes."""
+        """Lists a conversation's members."""
         params = given(conversation=conversation, after=after, limit=limit)
         ok = await self._link.call("members", params)
         return Page([Member.parse(member) for member in ok["members"]], ok["more"], ok["next"])

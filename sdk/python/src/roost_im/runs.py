@@ -6,7 +6,7 @@ import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from roost_im.errors import NotFound, UnknownOperation
+from roost_im.errors import NotFound
 from roost_im.link import Requests
 from roost_im.model import Json, Sent
 from roost_im.operations import read_message
@@ -42,8 +42,6 @@ async def restart(link: Requests, conversation: str, seq: int, client_id: str | 
     data = without(message.data, STATUS, SOURCES)
     fields = {"conversation": conversation, "seq": seq, "client_id": client_id or uuid.uuid4().hex}
     ok = await link.call("edit", {**fields, "streaming": True, "data": data}, sequences=True)
-    if "version" not in ok:
-        raise UnknownOperation("unknown_operation", "nodes before 0.1.5 cannot restart a message")
     is_repeated = ok["version"] <= message.version
     sent = Sent(conversation, seq, message.at_ms, duplicate=is_repeated)
     return Run(sent, data, ok["version"], ok["at_ms"])

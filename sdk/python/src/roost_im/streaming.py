@@ -27,7 +27,6 @@ from roost_im.errors import (
     RoostError,
     Stopped,
     TooLarge,
-    UnknownOperation,
     Unreachable,
 )
 from roost_im.link import Requests
@@ -325,8 +324,6 @@ class Draft:
             with suppress(BadRequest):
                 await self._append_all()
             await self._wait_for_stop()
-        except UnknownOperation:
-            pass  # The node is older. The edit still completes the message.
         except RoostError as error:
             # The message is no longer this run's to interrupt.
             self._complete |= isinstance(error, Stopped)

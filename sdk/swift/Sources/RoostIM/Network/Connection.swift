@@ -70,7 +70,7 @@ import FoundationNetworking
 
     func request(_ operation: String, _ fields: JSON = [:]) async throws -> JSON { try await finish(start(operation, fields)) }
 
-    /// Like `finish`, but returns `nil` on a permanent error. For optional reads that a policy or an older node may refuse.
+    /// Like `finish`, but returns `nil` on a permanent error. For optional reads that a policy may refuse.
     func optionalResponse(_ request: Promise<JSON>) async throws -> JSON? {
         do { return try await finish(request) } catch let error as RoostError where !error.isRetryable { return nil }
     }

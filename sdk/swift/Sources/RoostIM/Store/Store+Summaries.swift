@@ -1,17 +1,14 @@
 /// Merges the server's conversation summaries and profiles into the stored conversations. See "Reading rows" in docs/clients.md.
 extension Store {
-    /// Stores a summary. `ceiling` bounds the sort key, to preserve the list order of an older node that reports no activity
-    /// times.
-    func merge(_ summary: Conversation, applied: Int, ceiling: Int = .unbounded) throws {
+    func merge(_ summary: Conversation, applied: Int) throws {
         try update(summary.id) { conv in
             if conv.summary?.retention != summary.retention, conv.bytes > 0 { conv.purgeAt = 0 }
-            let activityMs = conv.summary == nil ? summary.last?.atMs ?? now : summary.tail > conv.tail ? summary.last?.atMs ?? 0 : 0
-            conv.sortKey = summary.json.get("active_at_ms") ?? min(max(conv.sortKey, activityMs), ceiling - 1)
+            conv.sortKey = summary.json.get("active_at_ms") ?? conv.sortKey
             (conv.summary, conv.applied, conv.isStale) = (summary, applied, false)
             conv.peer = summary.terms?.managed == true ? nil : summary.peer
             conv.refreshCount += 1
             conv.retainedUpTo = try max(min(conv.retainedUpTo, summary.tail), retainedUpTo(in: conv, by: summary))
-            conv.refreshAt = refreshTime(of: summary, in: conv)
+            conv.refreshAt = summary.json.get("stale_at_ms") ?? .unbounded
             if !conv.hasReceipts { conv.reads = [:] }
             try alignMessages(in: &conv, with: summary)
             if conv.retainedUpTo > 0 { try recountUnread(in: &conv, beyond: summary) }
@@ -42,13 +39,6 @@ extension Store {
         conv.profiles = [:]
         for user in users { conv.profiles[user] = freshProfiles[user] ?? old[user] }
         conv.needsProfiles = users.contains { conv.profiles[$0] == nil }
-    }
-
-    private func refreshTime(of summary: Conversation, in conv: ConversationRecord) -> Int {
-        if summary.json.has("active_at_ms") { return summary.json.get("stale_at_ms") ?? .unbounded }
-        // An older node does not report when the summary becomes stale, so estimate that.
-        let pollAt = summary.unread > 0 && conv.ttlMs != nil ? now + 60_000 : .unbounded
-        return min(pollAt, summary.last.map(conv.expiry) ?? .unbounded, summary.mutedUntilMs ?? .unbounded)
     }
 
     private func alignMessages(in conv: inout ConversationRecord, with summary: Conversation) throws {

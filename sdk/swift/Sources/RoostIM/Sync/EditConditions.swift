@@ -13,7 +13,7 @@
         let (chat, seq, key) = (edit.chat, edit.seq, edit.key)
         let conv = store.conversation(of: chat).flatMap { store.conversations[$0] }
         let message = try conv.flatMap { try store.message(seq ?? 0, in: $0) }
-        // Nodes before 0.1.5 report no version for an edited message.
+        // A message last edited before 0.1.5 has no version.
         let lacksVersion = message?.editedAtMs != nil && message?.version == 0
         if lacksVersion, edit.fields["version"] == .int(0) { edit.fields["version"] = .null }
         if !edit.fields.has("version") {

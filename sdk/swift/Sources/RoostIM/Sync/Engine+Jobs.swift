@@ -36,7 +36,7 @@ extension Engine {
         try await access.withStore {
             let deadline = monotonicMs() + 5_000
             recordLogout()
-            // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
+            // Also remove the push token directly: there may be no logout key yet, and a proxy may not forward `/v1/logout`.
             var isTokenCleared = false
             if store.header.logoutKey == nil || connections.online != nil {
                 let timeout = store.header.logoutKey == nil ? 5_000 : 2_500

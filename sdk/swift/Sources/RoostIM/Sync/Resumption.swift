@@ -24,8 +24,7 @@
             try await fullResync()
             return false
         }
-        // An older node ignores `max_backlog`.
-        let isBehind = try connected["limits"].get("window") == 0 || connected.require("tail") - store.after > ConnectionManager.maxBacklog
+        let isBehind = connected["limits"].get("window") == 0
         let isResumed = hasPosition && connected.flag("resumed") && !isBehind
         try store.transaction {
             if !isResumed { try skipAhead() }
@@ -39,7 +38,7 @@
         store.header.updateResumeToken(from: connected)
         store.header.logoutKey = connected.get("logout_key") ?? store.header.logoutKey
         store.header.limits = connected.get("limits") ?? store.header.limits
-        // Older nodes send neither a logout key nor the previous owner's deletion time.
+        // A node omits the logout key while it cannot issue one.
         if connected.has("logout_key") { store.header.ownerSince = max(store.header.ownerSince ?? 0, ownerSince) }
     }
 
@@ -88,7 +87,7 @@
             updateHeader()
             store.header.replayAfter = isRestored || cursor == 0 ? nil : store.header.replayAfter ?? store.after
             store.header.after = cursor > 0 && cursor >= head - 1 ? cursor : tail
-            // Fetch the list again by activity, since an older node's summaries have no times to sort by.
+            // Scan the list again, which also fetches the profiles that it shows.
             (store.header.isListStale, store.header.hasSkipped) = (true, false)
         }
         for id in failed { engine.outbox.reject(id, error) }

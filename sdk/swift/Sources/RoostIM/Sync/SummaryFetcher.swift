@@ -6,7 +6,6 @@
         /// The stored conversations that no page of this scan has included yet.
         var unseen: Set<String>
         var next = JSON.null
-        var sortKey = Int.unbounded
         var hasMore = true
     }
 
@@ -84,10 +83,7 @@
             try await fetchProfiles(of: summaries.flatMap(\.displayedUsers))
             try store.transaction {
                 store.header.cover(page)
-                for summary in summaries {
-                    try store.merge(summary, applied: page.get("applied") ?? 0, ceiling: next.sortKey)
-                    next.sortKey = store.conversations[summary.id]?.sortKey ?? next.sortKey
-                }
+                for summary in summaries { try store.merge(summary, applied: page.get("applied") ?? 0) }
             }
             next.unseen.subtract(summaries.map(\.id))
             (next.next, next.hasMore) = (page["next"], page.flag("more"))

@@ -188,7 +188,7 @@ internal class ConnectionManager(private val engine: Engine, private val http: H
             Fetcher(cache, connection).fullResync(connected)?.let(restores::add)
             return false
         }
-        val skips = after == null || !isResumed || meta.limits.long("window") == 0L || connected.getLong("tail") - after > MAX_BACKLOG
+        val skips = after == null || !isResumed || meta.limits.long("window") == 0L
         cache.write {
             if (!connected.flag("cache_valid")) cache.doubtNewerRows()
             for (conv in cache.conversations.values) conv.hasFreshReceipts = false

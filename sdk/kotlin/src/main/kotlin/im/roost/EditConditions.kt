@@ -10,7 +10,7 @@ internal class EditConditions(private val cache: Cache) {
     /** Sets `version`, unless the caller has, and `follows`. [earlier] are the outbox entries before this edit. */
     fun apply(edit: JSONObject, earlier: Collection<OutboxEntry>) {
         val message = cache.conversations[edit.text("conversation")]?.let { cache.message(it, edit.getLong("seq")) }
-        // Nodes before 0.1.5 report no version for an edited message.
+        // A message last edited before 0.1.5 has no version.
         val lacksVersion = message?.long("edited_at_ms") != null && !message.has("version")
         if (lacksVersion && edit.long("version") == 0L) edit.remove("version")
         if (!edit.has("version")) {

@@ -194,7 +194,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
             access.withStore { isLoggingOut = if (isLoggingOut) throw closed() else true }
             access.markLoggedOut()
             logouts.save(name, cache.meta, http.nodes)
-            // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
+            // Also remove the push token directly: there may be no logout key yet, and a proxy may not forward `/v1/logout`.
             connections.reclaim()
             withTimeoutOrNull(if (cache.meta.logoutKey == null) LOGOUT_MS else LOGOUT_MS / 2) { orNull { call("set_push", JSONObject()) } } != null
         }

@@ -230,7 +230,7 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
             list.associateByTo(listed) { it.value.id }
             after = next
         } while (after != null)
-        return fetchSummaries(cache.conversations.values.filter { it.id !in listed }).sortedByDescending { it.value.last?.atMs } + listed.values
+        return fetchSummaries(cache.conversations.values.filter { it.id !in listed }) + listed.values
     }
 
     private suspend fun fetchSummaries(conversations: List<ConversationRecord>) = mapConcurrently(conversations) {

@@ -218,7 +218,7 @@ internal class Meta(json: JSONObject) {
         after = seq
         mark = source.text("mark")
         applied = source.getLong("applied")
-        // Older nodes send neither a logout key nor the previous owner's deletion time.
+        // A node omits the logout key while it cannot issue one.
         if (source.has("logout_key")) ownerSince = maxOf(ownerSince ?: 0, source.long("previous_owner_deleted_at_ms") ?: 0)
     }
 

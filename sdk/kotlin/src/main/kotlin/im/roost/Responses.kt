@@ -4,16 +4,12 @@ package im.roost
 
 import org.json.JSONObject
 
-private const val UNCOUNTED_REFRESH_MS = 60_000
 private const val PURGE_PAUSE_MS_PER_MESSAGE = 10
 
 /** A conversation as the server reported it. */
 internal class Summary(val json: JSONObject, val applied: Long) {
     val value = Conversation.fromJson(json)
-
-    /** Older nodes report neither `active_at_ms` nor `stale_at_ms`. */
-    val hasTimes = json.long("active_at_ms") != null
-    val sortKey = (json.long("active_at_ms") ?: value.last?.atMs ?: 0) * SORT_KEYS_PER_MS
+    val sortKey = (json.long("active_at_ms") ?: 0) * SORT_KEYS_PER_MS
 }
 
 /** A response of `history`. */
@@ -28,16 +24,10 @@ internal class MessagePage(val request: PageRequest, json: JSONObject) {
 }
 
 internal fun Cache.mergeList(list: List<Summary>, nodeTime: Long) {
-    var below: ConversationRecord? = null
-    for (summary in list.asReversed()) {
-        val conv = mergeSummary(summary, nodeTime)
-        val minSortKey = below?.let { it.sortKey + if (conv.id < it.id) 0 else 1 } ?: 0
-        if (!summary.hasTimes) conv.sortKey = maxOf(minSortKey, summary.sortKey)
-        below = conv
-    }
+    for (summary in list) mergeSummary(summary, nodeTime)
 }
 
-internal fun Cache.mergeSummary(summary: Summary, nodeTime: Long): ConversationRecord {
+internal fun Cache.mergeSummary(summary: Summary, nodeTime: Long) {
     val conv = markDirty(summary.value.id)
     val old = conv.summary
     val new = conv.replace(summary.json)
@@ -59,8 +49,7 @@ internal fun Cache.mergeSummary(summary: Summary, nodeTime: Long): ConversationR
     conv.validFrom = minOf(conv.validFrom, new.last?.seq ?: 0)
     if ((old?.retention ?: Retention.Forever) != new.retention) conv.purgeAt = 0
     recountUnread(conv, summary, nodeTime)
-    conv.sortKey = if (summary.hasTimes) summary.sortKey else maxOf(conv.sortKey, if (old == null) nodeTime * SORT_KEYS_PER_MS else summary.sortKey)
-    return conv
+    conv.sortKey = summary.sortKey
 }
 
 /** Drops the outdated messages after skipping a backlog, since a skipped item may have recalled any of them. */
@@ -77,7 +66,7 @@ private fun Cache.closeGap(conv: ConversationRecord, newest: Long) {
  */
 private fun Cache.recountUnread(conv: ConversationRecord, reported: Summary, nodeTime: Long) {
     val summary = reported.value
-    val stored = if (conv.retainedUpTo > 0 || (!reported.hasTimes && conv.purgeAt < INFINITY)) messages(conv) else emptySequence()
+    val stored = if (conv.retainedUpTo > 0) messages(conv) else emptySequence()
     val unread = stored.map(Message::fromJson).takeWhile { it.seq > summary.read }
         .filter { conv.expiry(it) > nodeTime && it.sender != user && !it.silent && (!it.system || it.notify) }
         .map { conv.expiry(it) to (user in it.mentions) }.toList()
@@ -89,9 +78,8 @@ private fun Cache.recountUnread(conv: ConversationRecord, reported: Summary, nod
             put("last", newest)
         }
     }
-    val uncounted = (nodeTime + UNCOUNTED_REFRESH_MS).takeIf { !reported.hasTimes && conv.ttlMs != null && summary.unread > unread.size }
     val staleAt = reported.json.long("stale_at_ms")?.coerceAtLeast(nodeTime + 1)
-    val deadlines = unread.map { (expiry) -> expiry } + listOfNotNull(conv.summary?.last?.let(conv::expiry), summary.mutedUntilMs, uncounted, staleAt)
+    val deadlines = unread.map { (expiry) -> expiry } + listOfNotNull(conv.summary?.last?.let(conv::expiry), summary.mutedUntilMs, staleAt)
     conv.refreshAt = deadlines.filter { it > nodeTime }.minOrNull() ?: INFINITY
 }
 
