@@ -16,8 +16,9 @@ from typing import Any, cast
 
 import pytest
 
-from roost_im import Backend, FileRef, answers, items, model
+from roost_im import Backend, FileRef, Policies, Terms, UserLimits, items
 from roost_im.operations import Operations
+from roost_im.values import Json
 
 DESCRIPTION = Path(__file__).parents[3] / "docs/reference/openapi.json"
 # More than any schema has alternatives, so that each is taken once.
@@ -57,9 +58,9 @@ ARGUMENTS: dict[str, Any] = {
     "File": FileRef("a"),
     "Iterable[File]": [FileRef("a", "a", 1)],
     "Mapping[str, str]": {"a": "b"},
-    "Terms": model.Terms("admins", "admins", "admins", "all", "anyone"),
-    "Policies": answers.Policies(user_rate=1, connection_rate=1),
-    "UserLimits": answers.UserLimits(user_rate=1),
+    "Terms": Terms("admins", "admins", "admins", "all", "anyone"),
+    "Policies": Policies(user_rate=1, connection_rate=1),
+    "UserLimits": UserLimits(user_rate=1),
 }
 # These take any fields, or call no operation.
 GENERIC = {"request", "act", "close", "export_user", "send_stream", "restream"}
@@ -88,14 +89,14 @@ class Node:
 
     origin = "http://node"
 
-    def __init__(self, api: model.Json) -> None:
+    def __init__(self, api: Json) -> None:
         self.api = api
         self.schemas = api["components"]["schemas"]
         self.round = 0
         self.described: dict[str, set[str]] = {}
         self.used: dict[str, set[str]] = {}
 
-    def resolve(self, schema: model.Json, name: str) -> tuple[model.Json, str]:
+    def resolve(self, schema: Json, name: str) -> tuple[Json, str]:
         if "$ref" in schema:
             name = schema["$ref"].rpartition("/")[2]
             return self.resolve(self.schemas[name], name)
@@ -106,18 +107,18 @@ class Node:
             return self.resolve(options[self.round % len(options)], name)
         return schema, name
 
-    def use(self, name: str, schema: model.Json, field: str) -> None:
+    def use(self, name: str, schema: Json, field: str) -> None:
         self.described[name] = set(schema["properties"])
         self.used.setdefault(name, set()).add(field)
 
-    def sent(self, schema: model.Json, value: Any, name: str) -> None:
+    def sent(self, schema: Json, value: Any, name: str) -> None:
         schema, name = self.resolve(schema, name)
         if isinstance(value, dict) and "properties" in schema:
             for field, inner in value.items():
                 self.use(name, schema, field)
                 self.sent(schema["properties"].get(field, {}), inner, f"{name}.{field}")
 
-    def sample(self, schema: model.Json, name: str) -> Any:
+    def sample(self, schema: Json, name: str) -> Any:
         schema, name = self.resolve(schema, name)
         kind = schema["type"] if isinstance(schema["type"], str) else schema["type"][0]
         if "enum" in schema:
@@ -136,7 +137,7 @@ class Node:
             return {"a": self.sample(others, name)} if others else {}
         return {"string": "AAAA", "integer": 1, "boolean": True}[kind]
 
-    async def call(self, operation: str, fields: model.Json, **_: object) -> Any:
+    async def call(self, operation: str, fields: Json, **_: object) -> Any:
         """Stands for `Link.call`."""
         lists = (self.schemas[name]["properties"] for name in ("UserRequest", "ConnectionRequest"))
         schema = next(known[operation] for known in lists if operation in known)
@@ -190,7 +191,7 @@ class Node:
                 next(result)
 
 
-def differences(api: model.Json) -> list[str]:
+def differences(api: Json) -> list[str]:
     """The fields that only the package or only the description has."""
     node, operations = Node(api), Operations()
     operations._link = cast("Any", node)

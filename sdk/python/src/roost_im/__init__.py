@@ -4,23 +4,7 @@
 `AsyncBackend` and `Backend` call the HTTP API for an application's own servers.
 """
 
-from roost_im.answers import (
-    ConversationEntry,
-    ConversationInfo,
-    Deletion,
-    Dropped,
-    Event,
-    EventsPage,
-    Follower,
-    Policies,
-    QueuePage,
-    Report,
-    Token,
-    UserEntry,
-    UserLimits,
-    UserPresence,
-    Webhook,
-)
+from roost_im.answers import Event, EventsPage, QueuePage
 from roost_im.attachments import Attachment, FileRef, FilesPage, FileUrl, FileUsage, StoredFile
 from roost_im.backend import AsyncBackend, Backend
 from roost_im.blocking import Client
@@ -69,26 +53,38 @@ from roost_im.items import (
     Skipped,
     Typing,
 )
-from roost_im.model import (
-    Changed,
-    Conversation,
-    Device,
-    Member,
-    Message,
-    Online,
-    Page,
-    PartialText,
-    Profile,
-    Reacting,
-    Reaction,
-    Relation,
-    Sent,
-    Terms,
-)
+from roost_im.model import Page
 from roost_im.replies import REGENERATE, Reply, Source, Update
 from roost_im.search import SearchHit, SearchPage
 from roost_im.store import MemoryStore, Outgoing, Position, SqliteStore, Store
-from roost_im.wire import ReadersPage
+from roost_im.wire import (
+    Changed,
+    Conversation,
+    ConversationEntry,
+    ConversationInfo,
+    Deletion,
+    Device,
+    Dropped,
+    Follower,
+    Member,
+    Message,
+    Online,
+    PartialText,
+    Policies,
+    Profile,
+    Reacting,
+    Reaction,
+    ReadersPage,
+    Relation,
+    Report,
+    Sent,
+    Terms,
+    Token,
+    UserEntry,
+    UserLimits,
+    UserPresence,
+    Webhook,
+)
 
 __all__ = [
     "REGENERATE",

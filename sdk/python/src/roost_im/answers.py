@@ -1,26 +1,14 @@
-"""Event and queue page types. Also re-exports the backend's `wire` types, for compatibility."""
+"""Event and queue page types."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
 from roost_im.items import Item
-from roost_im.model import Json, Message
+from roost_im.values import Json
 from roost_im.wire import (
-    ConversationEntry as ConversationEntry,
-    ConversationInfo as ConversationInfo,
-    Deletion as Deletion,
-    Dropped as Dropped,
-    Follower as Follower,
-    Held as Held,
-    Policies as Policies,
-    Report as Report,
-    Token as Token,
-    UserEntry as UserEntry,
-    UserLimits as UserLimits,
-    UserPresence as UserPresence,
-    Webhook as Webhook,
-    Whom as Whom,
+    Message,
+    Report,
 )
 
 

@@ -18,22 +18,7 @@ from dataclasses import asdict
 from types import EllipsisType
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from roost_im.answers import (
-    ConversationEntry,
-    ConversationInfo,
-    Deletion,
-    Event,
-    EventsPage,
-    Follower,
-    Policies,
-    QueuePage,
-    Report,
-    Token,
-    UserEntry,
-    UserLimits,
-    UserPresence,
-    Webhook,
-)
+from roost_im.answers import Event, EventsPage, QueuePage
 from roost_im.async_files import AsyncFiles
 from roost_im.attachments import Attachment, File, FileUsage
 from roost_im.backend_streams import Streams, as_blocking
@@ -42,19 +27,7 @@ from roost_im.files import Files, Transfers
 from roost_im.http import Http, path
 from roost_im.items import parse_item
 from roost_im.model import (
-    Changed,
-    Conversation,
-    ConversationKind,
-    Device,
-    Json,
-    Member,
-    Message,
-    Operation,
     Page,
-    Retention,
-    Role,
-    Sent,
-    Terms,
     as_written,
     change_fields,
     content_fields,
@@ -65,7 +38,31 @@ from roost_im.model import (
 )
 from roost_im.nodes import Addresses
 from roost_im.search import SearchPage
-from roost_im.wire import ReadersPage
+from roost_im.values import Json, Retention
+from roost_im.wire import (
+    Changed,
+    Conversation,
+    ConversationEntry,
+    ConversationInfo,
+    ConversationKind,
+    Deletion,
+    Device,
+    Follower,
+    Member,
+    Message,
+    Operation,
+    Policies,
+    ReadersPage,
+    Report,
+    Role,
+    Sent,
+    Terms,
+    Token,
+    UserEntry,
+    UserLimits,
+    UserPresence,
+    Webhook,
+)
 
 # Maximum number of cached direct conversation IDs. The cache makes a send a single request.
 DIRECT = 10_000

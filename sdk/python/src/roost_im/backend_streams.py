@@ -11,10 +11,12 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 from roost_im.backoff import Backoff
 from roost_im.client import outgoing
 from roost_im.errors import NotFound
-from roost_im.model import Json, Sent, extra_fields, given, thread_fields
+from roost_im.model import extra_fields, given, thread_fields
 from roost_im.replies import first_data
 from roost_im.runs import Run, restart
 from roost_im.streaming import START, Pieces, Stream
+from roost_im.values import Json
+from roost_im.wire import Sent
 
 if TYPE_CHECKING:
     from roost_im.backend import Backend

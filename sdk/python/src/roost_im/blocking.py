@@ -28,11 +28,12 @@ from roost_im.errors import Closed
 from roost_im.files import Files, Transfers
 from roost_im.http import Http
 from roost_im.items import Delivery, Notice, Piece, ProfileChange, Signal
-from roost_im.model import DeviceKind, Sent, extra_fields, given, thread_fields
+from roost_im.model import extra_fields, given, thread_fields
 from roost_im.nodes import Addresses
 from roost_im.replies import Update, first_data
 from roost_im.store import Store
 from roost_im.streaming import START
+from roost_im.wire import DeviceKind, Sent
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -320,7 +321,3 @@ async def end_tasks() -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
-
-
-# The former name, kept for compatibility.
-waiting = as_blocking

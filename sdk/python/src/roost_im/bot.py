@@ -35,13 +35,15 @@ from roost_im.errors import RESTARTED, ClientIdReused, Forbidden, Refused, Resto
 from roost_im.files import Files, Transfers
 from roost_im.inbox import Ticket
 from roost_im.items import Delivery, EditItem, MessageItem, ReactionItem
-from roost_im.model import Json, Message, Sent, content_fields, given
+from roost_im.model import content_fields, given
 from roost_im.nodes import Addresses
 from roost_im.replies import QUESTION, REGENERABLE, REGENERATE, Reply as Reply, Update
 from roost_im.runs import Run, restart
 from roost_im.store import Store
 from roost_im.streaming import START, Draft, Stream, Whole, elements
 from roost_im.tokens import TokenSource
+from roost_im.values import Json
+from roost_im.wire import Message, Sent
 
 log = logging.getLogger("roost_im")
 
@@ -473,8 +475,3 @@ def as_reply(answer: Part | Update) -> Reply:
     if not isinstance(answer, str | bytes | Reply):
         raise TypeError(f"an answer is a text, bytes or a `Reply`, not {answer!r}")
     return answer if isinstance(answer, Reply) else Reply(answer)
-
-
-# Former names, kept for compatibility.
-ask = call_handler
-OF_A_BOT = BOT_CLIENT_ID

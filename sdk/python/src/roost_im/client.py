@@ -28,16 +28,7 @@ from roost_im.inbox import Inbox, Ticket
 from roost_im.items import Delivery, MessageItem, Notice, Piece, ProfileChange, Signal
 from roost_im.link import Link
 from roost_im.live import Live
-from roost_im.model import (
-    DeviceKind,
-    Json,
-    Profile,
-    Sent,
-    content_fields,
-    extra_fields,
-    given,
-    thread_fields,
-)
+from roost_im.model import content_fields, extra_fields, given, thread_fields
 from roost_im.nodes import Addresses, Nodes
 from roost_im.notices import Devices, Notices
 from roost_im.operations import Operations
@@ -47,6 +38,8 @@ from roost_im.runs import Run, restart
 from roost_im.store import AsyncStore, MemoryStore, Outgoing, SqliteStore, Store
 from roost_im.streaming import START, Pieces, Stream
 from roost_im.tokens import AsyncTokens, TokenSource, for_threads
+from roost_im.values import Json
+from roost_im.wire import DeviceKind, Profile, Sent
 
 # The delay for batching acknowledgements, and the timeout of the final one on close.
 ACK_DELAY_S = 0.25
@@ -462,8 +455,3 @@ def outgoing(
         raise TypeError("name either `to` or `conversation`")
     target = given(to=to, conversation=conversation)
     return Outgoing(client_id or uuid.uuid4().hex, {**target, **more, **content})
-
-
-# Former names, kept for compatibility.
-GATHER_S = ACK_DELAY_S
-LAST_S = CLOSE_TIMEOUT_S

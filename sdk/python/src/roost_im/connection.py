@@ -16,9 +16,9 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus, WebSocketExce
 from websockets.typing import Subprotocol
 
 from roost_im.errors import Refused, RoostError, TooLarge, refused
-from roost_im.model import Json
 from roost_im.nodes import Node
 from roost_im.traffic import HOLD_NEEDED_S, HOLD_NEW_S, MIN_BYTES_PER_S, MeteredSocket, Traffic
+from roost_im.values import Json
 
 # The silence before a liveness probe, with and without pending requests, and the probe timeout.
 # An unresponsive node is abandoned within 2 or 13 seconds respectively.
@@ -305,9 +305,3 @@ def upgrade_error(error: InvalidStatus) -> Refused:
         retry=status >= 500 or status == 429,
         retry_after=float(wait) if wait.isdigit() else None,
     )
-
-
-# Former names, kept for compatibility.
-Asked = PendingRequest
-TROUBLE_LIMIT = MAX_RETRYABLE_ERRORS
-no_place = upgrade_error

@@ -125,7 +125,3 @@ def save(download: Download, path: str | os.PathLike[str], progress: Progress | 
     finally:
         partial.unlink(missing_ok=True)
     return download.size
-
-
-# The former name, kept for compatibility.
-piece_of = read_chunk

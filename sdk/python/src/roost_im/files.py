@@ -21,10 +21,11 @@ from roost_im.attachments import (
 )
 from roost_im.download import Download, save
 from roost_im.http import Http, path
-from roost_im.model import Json, given
+from roost_im.model import given
 from roost_im.source import Source, guess_type, opened
 from roost_im.transfer import Progress, Stop
 from roost_im.upload import Upload, delete
+from roost_im.values import Json
 
 # Maximum files per URL request.
 URLS = 100

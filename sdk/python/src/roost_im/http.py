@@ -28,9 +28,9 @@ from roost_im.errors import (
     Unreachable,
     refused,
 )
-from roost_im.model import Json
 from roost_im.nodes import Addresses, Node, Nodes
 from roost_im.tokens import Tokens
+from roost_im.values import Json
 
 # A healthy node responds within these timeouts.
 CONNECT_S = 1.0
@@ -219,11 +219,6 @@ class Http:
             return answer
         raise refused_by(node, response.status, answer)
 
-    # Former names, kept for compatibility.
-    leave = fail_over
-    repeat = retry
-    trouble = retry_state
-
 
 def read(response: urllib3.BaseHTTPResponse) -> bytes:
     """A response's body. Raises `TooLarge` as soon as it is past the limit."""
@@ -303,8 +298,3 @@ def parsed(data: bytes) -> dict[str, Any]:
     except ValueError:
         return {}
     return answer if isinstance(answer, dict) else {}
-
-
-# Former names, kept for compatibility.
-Trouble = RetryState
-KEPT = POOL_SIZE

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 from roost_im.errors import RoostError
 from roost_im.items import Delivery, Skipped, parse_item
-from roost_im.model import Json
 from roost_im.store import AsyncStore, Position
+from roost_im.values import Json
 
 
 @dataclass(slots=True, eq=False)

@@ -9,8 +9,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from roost_im.model import DeviceKind, Json, Message, Relation
-from roost_im.wire import Piece as Piece, ProfileChange as ProfileChange, Signal as Signal
+from roost_im.values import Json
+from roost_im.wire import (
+    DeviceKind,
+    Message,
+    Piece as Piece,
+    ProfileChange as ProfileChange,
+    Relation,
+    Signal as Signal,
+)
 
 
 @dataclass(frozen=True, slots=True)

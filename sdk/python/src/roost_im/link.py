@@ -23,10 +23,10 @@ from roost_im.errors import (
     Unauthorized,
     Unreachable,
 )
-from roost_im.model import Json
 from roost_im.nodes import Node, Nodes
 from roost_im.tokens import AsyncTokens
 from roost_im.traffic import Traffic
+from roost_im.values import Json
 
 log = logging.getLogger("roost_im")
 
@@ -288,11 +288,3 @@ def final(end: End) -> RoostError:
     if end.code in BY_CODE:
         return BY_CODE[end.code](end.code, end.message)
     return Closed(end.code, end.message)
-
-
-# Former names, kept for compatibility.
-FIRST_LOOK_S = FIRST_CONNECT_TIMEOUT_S
-LOOK_S = CONNECT_TIMEOUT_S
-LONGEST_LOOK_S = MAX_CONNECT_TIMEOUT_S
-SPREAD_S = JITTER_S
-TOKENS = MAX_TOKEN_REJECTIONS

@@ -9,8 +9,9 @@ from collections.abc import AsyncGenerator, Iterable
 from roost_im.items import Piece, ProfileChange, Signal
 from roost_im.link import Link
 from roost_im.mailbox import Mailbox
-from roost_im.model import Json, Profile
 from roost_im.operations import read_profiles
+from roost_im.values import Json
+from roost_im.wire import Profile
 
 # Buffer sizes. A reader that falls further behind misses the oldest pushes.
 KEPT = 1000

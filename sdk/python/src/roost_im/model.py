@@ -1,4 +1,4 @@
-"""Pages and request encoders. Also re-exports the client's `wire` types, for compatibility."""
+"""Pages and request encoders."""
 
 from __future__ import annotations
 
@@ -9,31 +9,11 @@ from typing import Any, Generic, TypeVar
 
 from roost_im.attachments import Attachment, File, file_fields
 from roost_im.values import (
-    Json as Json,
-    Retention as Retention,
-    as_read as as_read,
-    body_of as body_of,
-    moment as moment,
+    Json,
+    Retention,
 )
 from roost_im.wire import (
-    Changed as Changed,
-    Conversation as Conversation,
-    ConversationKind as ConversationKind,
-    Device as Device,
-    DeviceKind as DeviceKind,
-    Member as Member,
-    Message as Message,
-    Online as Online,
-    Operation as Operation,
-    PartialText as PartialText,
-    Profile as Profile,
-    Reacting as Reacting,
-    Reaction as Reaction,
-    Relation as Relation,
-    Role as Role,
-    Sent as Sent,
-    Terms as Terms,
-    Who as Who,
+    Terms,
 )
 
 T = TypeVar("T")

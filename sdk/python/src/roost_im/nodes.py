@@ -62,6 +62,3 @@ class Nodes:
         """Advances to the next node, unless another thread already has."""
         if node == self.current:
             self._index += 1
-
-    # The former name, kept for compatibility.
-    leave = fail_over

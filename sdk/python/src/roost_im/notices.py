@@ -7,7 +7,8 @@ from collections.abc import Iterable
 from roost_im.items import Notice, Presence, parse_notice
 from roost_im.link import Link
 from roost_im.mailbox import Mailbox
-from roost_im.model import Json, Online
+from roost_im.values import Json
+from roost_im.wire import Online
 
 # A reader that falls further behind misses the oldest notices.
 KEPT = 1000

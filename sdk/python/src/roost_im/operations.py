@@ -8,29 +8,24 @@ from collections.abc import Iterable, Mapping
 from roost_im.attachments import Attachment
 from roost_im.errors import TooLarge
 from roost_im.link import Link, Requests
-from roost_im.model import (
+from roost_im.model import Page, as_written, change_fields, edit_fields, given, picture_field
+from roost_im.replies import REGENERATE
+from roost_im.search import SearchPage
+from roost_im.values import Retention
+from roost_im.wire import (
     Changed,
     Conversation,
     ConversationKind,
     Member,
     Message,
-    Page,
     PartialText,
     Profile,
     Reacting,
+    ReadersPage,
     Relation,
-    Retention,
     Role,
     Terms,
-    as_written,
-    change_fields,
-    edit_fields,
-    given,
-    picture_field,
 )
-from roost_im.replies import REGENERATE
-from roost_im.search import SearchPage
-from roost_im.wire import ReadersPage
 
 # Maximum users per request.
 PROFILES = 100

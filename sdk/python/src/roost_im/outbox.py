@@ -16,9 +16,10 @@ from dataclasses import replace
 from roost_im.backoff import Backoff
 from roost_im.errors import Refused, Restored, RoostError
 from roost_im.link import Link
-from roost_im.model import Json, Sent
 from roost_im.own import OwnMessages
 from roost_im.store import AsyncStore, Outgoing
+from roost_im.values import Json
+from roost_im.wire import Sent
 
 log = logging.getLogger("roost_im")
 
@@ -186,7 +187,3 @@ def log_rejection(answer: asyncio.Future[Sent]) -> None:
     """Reports a rejection when no caller awaits the response."""
     if not answer.cancelled() and (error := answer.exception()) is not None:
         log.warning("a message was not sent: %s", error)
-
-
-# The former name, kept for compatibility.
-noticed = log_rejection

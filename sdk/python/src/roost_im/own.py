@@ -11,7 +11,9 @@ import asyncio
 from roost_im.connection import Connection
 from roost_im.errors import Refused
 from roost_im.link import Link
-from roost_im.model import Json, Sent, given
+from roost_im.model import given
+from roost_im.values import Json
+from roost_im.wire import Sent
 
 PAGE = 500
 # Maximum clock skew between nodes.

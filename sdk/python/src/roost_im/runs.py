@@ -8,9 +8,10 @@ from dataclasses import dataclass
 
 from roost_im.errors import NotFound
 from roost_im.link import Requests
-from roost_im.model import Json, Sent
 from roost_im.operations import read_message
 from roost_im.replies import REGENERABLE, SOURCES, STATUS, without
+from roost_im.values import Json
+from roost_im.wire import Sent
 
 
 @dataclass(frozen=True, slots=True)

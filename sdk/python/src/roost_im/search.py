@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from roost_im.model import Json, Message
+from roost_im.values import Json
+from roost_im.wire import Message
 
 # Ascending `(start, end)` pairs: `text[start:end]` is a match.
 Ranges = tuple[tuple[int, int], ...]

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from os import PathLike
 from typing import ParamSpec, Protocol, TypeVar
 
-from roost_im.model import Json
+from roost_im.values import Json
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -219,7 +219,3 @@ class AsyncStore:
         await self.run(self.store.close)
         if self._thread is not None:
             self._thread.shutdown(wait=False)
-
-
-# The former name, kept for compatibility.
-Keeper = AsyncStore

@@ -30,10 +30,12 @@ from roost_im.errors import (
     Unreachable,
 )
 from roost_im.link import Requests
-from roost_im.model import Json, Sent, given
+from roost_im.model import given
 from roost_im.operations import read_message
 from roost_im.replies import STATUS, Update, without
 from roost_im.runs import Run
+from roost_im.values import Json
+from roost_im.wire import Sent
 
 T = TypeVar("T")
 Pieces = Iterable[str | Update] | AsyncIterable[str | Update]

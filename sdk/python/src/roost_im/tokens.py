@@ -102,8 +102,3 @@ def for_threads(
 def is_usable(token: str, refused: str | None) -> bool:
     """Whether a token is valid long enough for another request."""
     return token != refused and expires_at(token) - MARGIN_S >= time.time()
-
-
-# Former names, kept for compatibility.
-lasts = is_usable
-ends_at = expires_at

@@ -66,9 +66,3 @@ def parse_byte_count(node: Node, text: str | None) -> int:
 def unexpected(node: Node) -> Refused:
     """The error for a successful response that no node would give."""
     return Refused("bad_response", f"{node.http} gave no API answer")
-
-
-# Former names, kept for compatibility.
-refusal = response_error
-PIECE_BYTES = CHUNK_BYTES
-number = parse_byte_count

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from roost_im.errors import Busy, Cancelled, Forbidden, NotFound, RoostError, Unreachable
 from roost_im.http import ANSWER_S, CONNECT_S, Http, RetryState, path, read
-from roost_im.model import Json
 from roost_im.nodes import Node
 from roost_im.source import Content
 from roost_im.transfer import (
@@ -21,6 +20,7 @@ from roost_im.transfer import (
     response_error,
     unexpected,
 )
+from roost_im.values import Json
 
 log = logging.getLogger("roost_im")
 
