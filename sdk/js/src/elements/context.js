@@ -7,7 +7,7 @@ import { Avatars } from './avatars.js'
 import { openDialog } from './dialog.js'
 import { isolate } from './direction.js'
 import { el, hasFocus } from './dom.js'
-import { fold, sharedNames } from './namesakes.js'
+import { Namesakes } from './namesakes.js'
 import { Observer } from './observer.js'
 import { callHostPage, Outlets } from './outlets.js'
 import { h, render } from './render.js'
@@ -39,8 +39,8 @@ export class Context {
   #extraViews = new Map()
   #avatars
   #isStale = false
-  /** Computed once for each redraw. @type {Set<string> | undefined} */
-  #sharedNames
+  /** Built once after each change, and extended by each new profile. @type {Namesakes | undefined} */
+  #namesakes
   isClosed = false
   /** The content of the latest uploads, by file ID, to show until they are sent. @type {Map<string, Blob>} */
   uploaded = new Map()
@@ -95,7 +95,11 @@ export class Context {
 
   /** Schedules a redraw. Calls before the next microtask are coalesced. */
   changed = () => {
-    this.#sharedNames = undefined
+    this.#namesakes = undefined
+    this.#scheduleDraw()
+  }
+
+  #scheduleDraw() {
     if (this.#isStale) return
     this.#isStale = true
     queueMicrotask(() => {
@@ -135,11 +139,11 @@ export class Context {
   namesakeId(user) {
     const name = user && user !== this.client.user && !DELETED.test(user) && this.nameOf(user)
     if (!name) return ''
-    this.#sharedNames ??= sharedNames(this.client.conversations.value, [
+    this.#namesakes ??= new Namesakes(this.client.conversations.value, [
       ...this.foundNames,
       ...[...this.#profiles.keys()].map((id) => /** @type {[string, string]} */ ([id, this.nameOf(id)])),
     ])
-    return this.#sharedNames.has(fold(name)) ? user : ''
+    return this.#namesakes.isShared(name) ? user : ''
   }
 
   /** A user's name, after its ID if it has a namesake: a long name is cut off. @param {string} user */
@@ -252,7 +256,8 @@ export class Context {
     if (!live && !this.isClosed) {
       live = this.client.profile(user)
       this.#profiles.set(user, live)
-      this.#sharedNames = undefined
+      // The other user with this name may already be drawn without an ID.
+      if (this.#namesakes?.add(user, this.nameOf(user))) this.#scheduleDraw()
       const first = live.value
       this.onClose(live.subscribe((profile) => profile === first || this.changed()))
     }

@@ -1,7 +1,7 @@
 // Suggests members while the user types `@` and a name.
 
 import { hasFocus } from './dom.js'
-import { idIfAmbiguous, PeopleSearch } from './people.js'
+import { PeopleSearch } from './people.js'
 import { drawPerson } from './portrait.js'
 import { h } from './render.js'
 import { lookbehind } from './support.js'
@@ -102,7 +102,7 @@ export class Mentions {
           'aria-selected': String(at === active),
           onclick: () => this.#choose(user),
         },
-        ...drawPerson(context, this.#id, user, idIfAmbiguous(context, user, users)),
+        ...drawPerson(context, this.#id, user, context.namesakeId(user)),
       ),
     )
     return (

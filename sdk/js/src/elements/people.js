@@ -1,7 +1,6 @@
 // Choosing people by name, with the page's `findPeople`.
 
 import { el, icon, isComposing } from './dom.js'
-import { fold } from './namesakes.js'
 import { drawPerson } from './portrait.js'
 import { h, render } from './render.js'
 
@@ -59,10 +58,6 @@ export class PeopleSearch {
   }
 }
 
-/** The ID, if another of these users has the same name. @param {Context} context @param {string} user @param {string[]} users */
-export const idIfAmbiguous = ({ nameOf }, user, users) =>
-  users.some((other) => other !== user && fold(nameOf(other)) === fold(nameOf(user))) && user
-
 /**
  * A search field with its results. The caller must insert it into the document immediately.
  * @param {Context} context
@@ -101,7 +96,7 @@ export function peoplePicker(context, choice) {
         'aria-checked': chosen && String(chosen.has(user)),
         onclick: pick(user),
       },
-      ...drawPerson(context, 'found', user, idIfAmbiguous(context, user, finder.users)),
+      ...drawPerson(context, 'found', user, context.namesakeId(user)),
       chosen && h('span', { class: 'tickbox' }, icon('check', 16)),
     )
   input.oninput = () => finder.find(input.value.trim())
