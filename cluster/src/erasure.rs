@@ -5,6 +5,7 @@
 //! [`Observer`] keeps, and waits until deleted files have left the disk and the bucket. It begins at half of the deadline,
 //! and each wait for other nodes ends before the deadline does.
 
+mod attempt;
 mod schedule;
 
 use std::io;
@@ -19,6 +20,7 @@ use roost_storage::reactions::UnusedReactionScan;
 use roost_storage::retention::erasure::{Obstacle, Setting, Stage};
 use tokio::time::Instant;
 
+use self::attempt::{Attempt, Task};
 use crate::barrier::Barrier;
 use crate::clock::ClusterClock;
 use crate::files::local::Files;
@@ -86,19 +88,6 @@ pub(crate) struct Eraser {
     pub(crate) latest: Mutex<(Setting, Option<ErasureWait>)>,
 }
 
-/// The parts of a pass that a restart repeats.
-#[derive(Default)]
-struct Attempt {
-    has_caught_up: bool,
-    reactions: Option<UnusedReactionScan>,
-    /// The last applied entry when the log was sealed.
-    sealed: Option<u64>,
-    /// When it first wanted to purge that log.
-    purging_since: Option<Instant>,
-    has_purged: bool,
-    has_asked_observer: bool,
-}
-
 pub(crate) fn job() -> Job {
     Job::every("erasure", POLL).limit_minutes(60).when_idle(20 * POLL)
 }
@@ -149,24 +138,21 @@ impl Eraser {
         let eighth = Duration::from_millis((setting.deadline_ms / 8).max(1));
         let elapsed_eighths =
             self.clock.unix_ms().saturating_sub(pass.began_ms) / (setting.deadline_ms / 8).max(1);
-        let is_last_step = attempt.sealed.is_some() && pass.stage.has_ended();
-        let has_reactions = attempt.reactions.as_ref().is_none_or(|scan| !scan.has_ended());
-        let wait = if is_last_step {
-            let peer_timeout = if is_requested { REQUEST_PEER_TIMEOUT } else { eighth };
-            self.clear_files(attempt, observer, peer_timeout, elapsed_eighths >= 3).await?
-        } else if pass.stage.awaits_leader() && !self.catch_up(attempt).await {
-            Some(ErasureWait::For(Obstacle::Leader))
-        } else if matches!(pass.stage, Stage::Releases(_)) && has_reactions {
-            self.erase_reactions(attempt).await?.map(ErasureWait::For)
-        } else if !pass.stage.awaits_leader() && attempt.sealed.is_none() {
-            self.seal(attempt).await
-        } else if matches!(pass.stage, Stage::Tables(_))
-            && !is_requested
-            && !self.has_turn(setting, &pass)
-        {
-            Some(ErasureWait::Turn)
-        } else {
-            self.advance(&mut pass).await?.map(ErasureWait::For)
+        let task = attempt.next_task(&pass.stage);
+        let wait = match task {
+            Task::CatchUp => self.catch_up(attempt).await,
+            Task::EraseReactions => self.erase_reactions(attempt).await?.map(ErasureWait::For),
+            Task::SealLog => self.seal(attempt).await,
+            Task::CompactTables if !is_requested && !self.has_turn(setting, &pass) => {
+                Some(ErasureWait::Turn)
+            }
+            Task::CompactTables | Task::AdvanceStore => {
+                self.advance(&mut pass).await?.map(ErasureWait::For)
+            }
+            Task::ClearFiles => {
+                let peer_timeout = if is_requested { REQUEST_PEER_TIMEOUT } else { eighth };
+                self.clear_files(attempt, observer, peer_timeout, elapsed_eighths >= 3).await?
+            }
         };
         if wait.is_some() && pass.stage.awaits_leader() && elapsed_eighths >= 2 {
             tracing::warn!(?wait, "erasure goes on without the deletions that are still pending");
@@ -179,7 +165,7 @@ impl Eraser {
         let gives_up = matches!(wait, Some(ErasureWait::Parts | ErasureWait::Bucket))
             && (elapsed_eighths >= 3 || setting.requested_ms != pass.request_ms);
         pass.is_partial |= gives_up;
-        if is_last_step && wait.is_none() || gives_up {
+        if task == Task::ClearFiles && wait.is_none() || gives_up {
             self.finish(pass).await;
         } else {
             self.progress.positions.lock().erasure.running = Some(pass);
@@ -218,13 +204,14 @@ impl Eraser {
             || schedule::has_turn(setting, (rank, members.len()), now_ms)
     }
 
-    /// Whether this node has applied all that was committed when the pass began.
-    async fn catch_up(&self, attempt: &mut Attempt) -> bool {
-        if !attempt.has_caught_up && self.barrier.wait(self.group.deadline(TIMEOUT)).await.is_ok() {
-            self.group.replica.discard_partial_snapshot().await;
-            attempt.has_caught_up = true;
+    /// Applies all that was committed when the pass began.
+    async fn catch_up(&self, attempt: &mut Attempt) -> Option<ErasureWait> {
+        if self.barrier.wait(self.group.deadline(TIMEOUT)).await.is_err() {
+            return Some(ErasureWait::For(Obstacle::Leader));
         }
-        attempt.has_caught_up
+        self.group.replica.discard_partial_snapshot().await;
+        attempt.has_caught_up = true;
+        None
     }
 
     /// Has all nodes erase the next reactions that nobody uses, and waits until this one has applied that.

@@ -117,7 +117,7 @@ impl Download {
             if self.is_moved
                 && !self.prefetches.contains_key(&number)
                 && let Some(&part) = self.parts.get(number as usize)
-                && let Some(buffer) = self.slot.spare_buffer()
+                && let Some(buffer) = self.slot.buffer.spare()
             {
                 let (cluster, id) = (self.cluster.clone(), self.id);
                 let read = tokio::spawn(async move {
@@ -129,11 +129,11 @@ impl Download {
     }
 
     async fn part(&mut self, number: u64, part: Part) -> Result<Bytes, ErrorBody> {
-        if let Some(bytes) = self.slot.buffered(number) {
+        if let Some(bytes) = self.slot.buffer.part(number) {
             return Ok(bytes);
         }
         let bytes = self.fetch(number, part).await?;
-        self.slot.buffer(number, &bytes);
+        self.slot.buffer.keep(number, &bytes);
         Ok(bytes)
     }
 
@@ -165,12 +165,12 @@ impl Download {
         if !self.is_moved {
             let read = self.cluster.read_file_start(self.id, first, MAGIC_BYTES).await;
             self.beginning = read.map_err(|why| file_error(&why))?;
-        } else if let Some(cached) = self.slot.cached_prefix(self.id) {
+        } else if let Some(cached) = self.slot.buffer.cached_prefix(self.id) {
             self.beginning = cached;
         } else if may_ask_bucket {
             let bytes = self.part(0, first).await?;
             self.beginning = Bytes::copy_from_slice(&bytes[..MAGIC_BYTES.min(first.len) as usize]);
-            self.slot.cache_prefix(self.id, self.beginning.clone());
+            self.slot.buffer.cache_prefix(self.id, self.beginning.clone());
         } else {
             return Ok(false);
         }

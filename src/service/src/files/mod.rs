@@ -6,6 +6,7 @@
 mod download;
 mod manage;
 mod slots;
+mod buffers;
 mod store;
 mod upload;
 mod urls;
@@ -21,7 +22,7 @@ use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error, field, submit_error};
 
 pub use self::download::Download;
-pub(crate) use self::slots::Slots;
+pub(crate) use self::slots::{MAX_PART_READS, Slots};
 pub use self::upload::{UploadError, UploadState};
 pub use self::urls::about_key as url_key_setting;
 

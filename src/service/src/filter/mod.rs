@@ -6,7 +6,7 @@
 
 pub(crate) mod question;
 mod admin;
-mod shares;
+mod pace;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -25,8 +25,8 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
+use self::pace::Pace;
 use self::question::{Content, files_of, filter_payload};
-use self::shares::Shares;
 use crate::Service;
 use crate::errors::error;
 use crate::limits::{MAX_FILTER_REASON_BYTES, check_bytes, check_text};
@@ -137,7 +137,7 @@ pub(crate) struct Filter {
     caller: OnceLock<Caller>,
     status: Mutex<CallStatus>,
     calls: Semaphore,
-    pub(crate) shares: Shares,
+    pub(crate) pace: Pace,
     monitor: Arc<Monitor>,
 }
 
@@ -165,8 +165,8 @@ pub(crate) struct Rewrite {
 
 impl Filter {
     pub(crate) fn new(monitor: Arc<Monitor>) -> Self {
-        let (caller, status, shares) = Default::default();
-        Self { caller, status, calls: Semaphore::new(MAX_CALLS), shares, monitor }
+        let (caller, status, pace) = Default::default();
+        Self { caller, status, calls: Semaphore::new(MAX_CALLS), pace, monitor }
     }
 
     /// Sets the client, once.
@@ -269,7 +269,7 @@ async fn apply_filter(
 ) -> Result<Option<Rewrite>, ErrorBody> {
     let share =
         service.reads.shares.wait(Sender::FilterCalls(sender.clone()), 1, service.deadline());
-    let _share = share.await.map_err(|_| shares::exceeded())?;
+    let _share = share.await.map_err(|_| pace::exceeded())?;
     let started = Instant::now();
     let verdict = service.filter.request_verdict(settings, sender, kind, payload).await;
     let (outcome, result) = match (verdict, settings.otherwise) {

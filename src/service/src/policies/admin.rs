@@ -6,7 +6,7 @@ use roost_api::usage::UserLimits;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 
-use super::metering::{limits_in, values};
+use super::limits::{limits_in, values};
 use super::{Policies, metadata_key, presets, stored, stored_in};
 use crate::admin::{ChangeError, Precondition, Tagged};
 use crate::convert::user_id;

@@ -1,4 +1,4 @@
-//! Counts users' requests against their [rates](super::rates): which limits a user has, and what each request takes.
+//! Counts users' requests against their [rates](super::rates), by their [limits](super::limits) and each write's [price](super::prices).
 
 use std::time::Duration;
 
@@ -16,78 +16,18 @@ use roost_storage::store::View;
 use tokio::time::Instant;
 
 use super::Policies;
+use super::limits::with_own;
+use super::prices::{protects, reach, stored_bytes};
 use super::rates::{Allowance, Allowances, Demand};
 use crate::devices::session::DeviceSession;
 use crate::requests::submit::Failure;
 use crate::settings::{active, decode};
 use crate::{Lease, Service};
 
-/// What a write stores besides its own bytes: its record, and the one that recognizes its retries.
-const WRITE_BYTES: u64 = 256;
-/// A reference in a member's queue.
-const REFERENCE_BYTES: u64 = 8;
-/// A new member's records.
-const MEMBER_BYTES: u64 = 128;
 /// A request counts once more for each time that it and its response have this many bytes.
 pub const BYTES_PER_REQUEST: usize = 16 * 1024;
 /// A new connection counts as this many requests, which is at most the smallest burst.
 pub(crate) const REQUESTS_PER_CONNECTION: u64 = 5;
-
-/// The value of a [raised](crate::EdgeOptions::raises_default_limits) limit.
-const UNREACHABLE: u64 = 1 << 50;
-
-/// The limits that a node enforces under these policies; `None` if there are none.
-pub(crate) fn enforced(policies: &Policies, raises_defaults: bool) -> Option<UserLimits> {
-    let (mut limits, mut defaults) = (limits_in(policies), limits_in(&Policies::default()));
-    for (limit, default) in values(&mut limits).into_iter().zip(values(&mut defaults)) {
-        if raises_defaults && limit == default {
-            *limit = limit.and(Some(UNREACHABLE));
-        }
-    }
-    Some(limits).filter(|limits| *limits != UserLimits::default())
-}
-
-/// The limits that these policies set.
-pub(crate) fn limits_in(policies: &Policies) -> UserLimits {
-    UserLimits {
-        user_rate: policies.user_rate.map(u64::from),
-        connection_rate: policies.connection_rate.map(u64::from),
-        user_request_rate: policies.user_request_rate,
-        user_upload_rate: policies.user_upload_rate,
-        user_bytes_per_day: policies.user_bytes_per_day,
-        user_file_bytes_per_day: policies.user_file_bytes_per_day,
-        user_conversations_per_day: policies.user_conversations_per_day,
-        user_recipients_per_day: policies.user_recipients_per_day,
-        user_contact_requests_per_day: policies.user_contact_requests_per_day,
-        user_devices_per_day: policies.user_devices_per_day,
-    }
-}
-
-/// Each limit.
-pub(super) fn values(limits: &mut UserLimits) -> [&mut Option<u64>; 10] {
-    [
-        &mut limits.user_rate,
-        &mut limits.connection_rate,
-        &mut limits.user_request_rate,
-        &mut limits.user_upload_rate,
-        &mut limits.user_bytes_per_day,
-        &mut limits.user_file_bytes_per_day,
-        &mut limits.user_conversations_per_day,
-        &mut limits.user_recipients_per_day,
-        &mut limits.user_contact_requests_per_day,
-        &mut limits.user_devices_per_day,
-    ]
-}
-
-/// A user's own limits replace those that the policies set.
-fn with_own(mut limits: UserLimits, own: Option<UserLimits>) -> UserLimits {
-    if let Some(mut own) = own {
-        for (limit, own) in values(&mut limits).into_iter().zip(values(&mut own)) {
-            *limit = limit.and(own.or(*limit));
-        }
-    }
-    limits
-}
 
 /// What a connection is counted by, and what it remembers so that its requests read nothing from the store.
 #[derive(Debug, Default)]
@@ -157,10 +97,7 @@ impl Service {
             if let (Some(Target::User(peer)), 0) = (command.sending().map(|it| it.target), begun) {
                 *known_peer = Some(peer.clone());
             }
-            let bytes = WRITE_BYTES
-                + command.encoded_len() as u64
-                + REFERENCE_BYTES * references as u64
-                + MEMBER_BYTES * recipients;
+            let bytes = stored_bytes(command, references, recipients);
             demands.extend([
                 Demand {
                     may_overdraw: protects(command),
@@ -257,55 +194,5 @@ impl Service {
         let demand = Allowance::Requests.times(requests as u64);
         let pause = self.rate_limiters.count(user, &limits, demand, now);
         pause.inspect(|_| self.hub.usage.limited(user))
-    }
-}
-
-/// Whether a write withdraws something or protects its user, which stays possible at the limit of bytes.
-fn protects(command: &Command) -> bool {
-    match command {
-        Command::Leave { .. }
-        | Command::RemoveMembers { .. }
-        | Command::Restrain { .. }
-        | Command::DeleteConversation { .. }
-        | Command::RemoveDevice { .. }
-        | Command::Report { .. }
-        | Command::ReportMessage(_) => true,
-        Command::Revise { .. } => !command.adds(),
-        Command::Relate { wanted, .. } => {
-            wanted.blocks == Some(true) && wanted.text.is_none() && wanted.remark.is_none()
-        }
-        _ => false,
-    }
-}
-
-/// The conversations that a write begins, the others whom it brings into one, and its contact requests.
-fn reach(
-    view: &View<'_>,
-    limits: &UserLimits,
-    user: &UserId,
-    command: &Command,
-) -> Result<(u64, u64, u64), Fault> {
-    let others = |members: &[UserId]| members.iter().filter(|it| *it != user).count() as u64;
-    let direct = |other: &UserId| {
-        let is_counted =
-            limits.user_conversations_per_day.or(limits.user_recipients_per_day).is_some();
-        let is_new = u64::from(is_counted && view.direct(user, other)?.is_none());
-        Ok((is_new, is_new, 0))
-    };
-    if let Some(Target::User(other)) = command.sending().map(|it| it.target) {
-        return direct(other);
-    }
-    match command {
-        Command::CreateConversation { kind: ConversationKind::Direct, members, .. } => {
-            direct(members.iter().find(|it| *it != user).unwrap_or(user))
-        }
-        Command::CreateConversation { members, .. } => Ok((1, others(members), 0)),
-        Command::CreateGoverned { creation, .. } => Ok((1, others(&creation.members), 0)),
-        Command::AddMembers { members, .. } => Ok((0, others(members), 0)),
-        Command::Relate { other, wanted, .. } if wanted.contact == Some(true) => {
-            let contact = view.relation(user, other)?.contact;
-            Ok((0, 0, matches!(contact, Contact::No | Contact::Asked).into()))
-        }
-        _ => Ok((0, 0, 0)),
     }
 }

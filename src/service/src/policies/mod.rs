@@ -5,6 +5,8 @@
 pub(crate) mod stored;
 mod blocks;
 pub(crate) mod rates;
+pub(crate) mod limits;
+mod prices;
 pub(crate) mod metering;
 pub(crate) mod disk_shares;
 mod presets;

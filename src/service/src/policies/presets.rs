@@ -52,7 +52,7 @@ mod tests {
     use roost_api::usage::UserLimits;
 
     use super::*;
-    use crate::policies::metering::limits_in;
+    use crate::policies::limits::limits_in;
 
     #[test]
     fn the_public_preset_loosens_nothing() {

@@ -1,4 +1,4 @@
-//! Every per-user rate: those that the policies set, and the fixed ones for signals, searches and sign-ins.
+//! Every per-user rate: those that the policies set, and the fixed ones for signals, searches, sign-ins and the filter.
 //!
 //! Each node counts by itself, in memory. So a user who uses all nodes gets each allowance once at each.
 
@@ -13,7 +13,8 @@ use tokio::time::Instant;
 
 use crate::errors::error;
 use crate::limits::{
-    DEVICE_LINKS_PER_MINUTE, SEARCHES_PER_MINUTE, SIGN_INS_PER_MINUTE, SIGNALS_PER_MINUTE,
+    DEVICE_LINKS_PER_MINUTE, FILTERED_PIECES_PER_SECOND, SEARCHES_PER_MINUTE, SIGN_INS_PER_MINUTE,
+    SIGNALS_PER_MINUTE,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -42,6 +43,7 @@ pub(crate) enum Allowance {
     Searches,
     SignIns,
     DeviceLinks,
+    FilteredPieces,
     Bytes,
     FileBytes,
     Conversations,
@@ -72,6 +74,9 @@ impl Allowance {
             Self::Searches => ("searches", Rate::at_once(SEARCHES_PER_MINUTE.into(), MINUTE)),
             Self::SignIns => ("sign-ins", Rate::per_minute(SIGN_INS_PER_MINUTE.into())),
             Self::DeviceLinks => ("links", Rate::at_once(DEVICE_LINKS_PER_MINUTE.into(), MINUTE)),
+            Self::FilteredPieces => {
+                ("pieces", Rate::at_once(FILTERED_PIECES_PER_SECOND.into(), Duration::from_secs(1)))
+            }
             Self::Bytes => policy!(user_bytes_per_day, Rate::per_day),
             Self::FileBytes => policy!(user_file_bytes_per_day, Rate::per_day),
             Self::Conversations => policy!(user_conversations_per_day, Rate::per_day),
@@ -249,6 +254,18 @@ impl RateLimiters {
     pub(crate) fn take_fixed(&self, user: &UserId, allowance: Allowance) -> Result<(), ErrorBody> {
         let owners = (user, &mut Allowances::default());
         self.take(owners, &UserLimits::default(), &[allowance.times(1)], Instant::now())
+    }
+
+    /// Takes a demand that no policy changes, and returns when the user is within its allowance again.
+    pub(crate) fn reserve(
+        &self,
+        user: &UserId,
+        demand: Demand,
+        now: Instant,
+    ) -> Result<Instant, ErrorBody> {
+        let limits = UserLimits::default();
+        self.take((user, &mut Allowances::default()), &limits, &[demand], now)?;
+        Ok(now + self.count(user, &limits, demand.allowance.times(0), now).unwrap_or_default())
     }
 
     /// Counts what has happened already. Returns how long the user is over the limit.

@@ -16,8 +16,10 @@ use roost_storage::model::UserId;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
+use crate::files::MAX_PART_READS;
 use crate::limits::{
-    FILTER_CALLS_PER_USER, MAX_RUNNING_SEARCHES, READS_PER_BACKEND, READS_PER_USER,
+    FILTER_CALLS_PER_USER, MAX_RUNNING_SEARCHES, MAX_TRANSFERS, MAX_TRANSFERS_PER_USER,
+    READS_PER_BACKEND, READS_PER_USER,
 };
 
 /// Costs are in bytes. These are the equivalents of a command's fixed work, and of one reference in a queue.
@@ -60,6 +62,13 @@ pub(crate) enum Sender {
     Searches(Option<UserId>),
     /// Calls of the message filter about one user's content.
     FilterCalls(UserId),
+    /// The uploads of one user, or all of the backends'.
+    Uploads(Option<UserId>),
+    /// Their reads of file parts. The bucket has its own share, so that its outage does not block reads of the disk.
+    PartReads {
+        user: Option<UserId>,
+        is_moved: bool,
+    },
 }
 
 impl Sender {
@@ -71,6 +80,11 @@ impl Sender {
             Self::Searches(Some(_)) => 1,
             Self::Searches(None) => MAX_RUNNING_SEARCHES,
             Self::FilterCalls(_) => FILTER_CALLS_PER_USER,
+            Self::Uploads(Some(_)) | Self::PartReads { user: Some(_), .. } => {
+                MAX_TRANSFERS_PER_USER
+            }
+            Self::Uploads(None) => MAX_TRANSFERS / 2,
+            Self::PartReads { user: None, .. } => MAX_PART_READS / 2,
             _ => return None,
         })
     }

@@ -80,7 +80,8 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     if filter != cached.filter {
         service.filter.reset();
     }
-    let limits = metering::enforced(&policies, service.options.raises_default_limits);
+    let limits =
+        crate::policies::limits::enforced(&policies, service.options.raises_default_limits);
     let active = Arc::new(Active {
         version,
         applied,

@@ -1,7 +1,7 @@
-//! Changes settings by compare-and-set, retrying on conflict.
+//! Changes settings and other records by compare-and-swap, retrying on conflict.
 
 use bytes::Bytes;
-use roost_cluster::SubmitError;
+use roost_cluster::{Committed, SubmitError};
 use roost_protocol::ErrorBody;
 use roost_storage::command::{Command, Condition, Rejection};
 use roost_storage::model::WebhookId;
@@ -9,7 +9,7 @@ use roost_storage::store::MetadataKey;
 use roost_storage::webhooks::WebhookSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 use super::{active, decode};
 use crate::Service;
@@ -30,22 +30,46 @@ pub(crate) async fn update<R, E: From<ErrorBody>>(
     let failed = |why: SubmitError| E::from(submit_error(&why));
     let guard = timeout_at(deadline, service.changing_settings.lock()).await;
     let _guard = guard.map_err(|_| failed(SubmitError::NotAvailable))?;
-    loop {
-        service.cluster.read_barrier(deadline).await.map_err(failed)?;
+    service.cluster.read_barrier(deadline).await.map_err(failed)?;
+    let conditional = || {
         let (write, output) = plan()?;
-        let Some((command, condition)) = write else { return Ok(output) };
-        match service.propose(command.clone().only_if(condition), deadline).await {
+        Ok::<_, E>((write.map(|(command, condition)| command.only_if(condition)), output))
+    };
+    let output =
+        compare_and_swap(service, deadline, conditional, |it| service.propose(it, deadline))
+            .await?;
+    // Token keys change here before the answer. If this fails, the change is committed all the same.
+    let _ = active::load(service);
+    Ok(output)
+}
+
+/// Submits the command of `plan`, which reads this node's state, and waits until this node shows the result. While `apply`
+/// rejects it as `Changed`, it plans again on fresh state, until the deadline.
+pub(crate) async fn compare_and_swap<R, E: From<ErrorBody>, F>(
+    service: &Service,
+    deadline: Instant,
+    mut plan: impl FnMut() -> Result<(Option<Command>, R), E>,
+    submit: impl Fn(Command) -> F,
+) -> Result<R, E>
+where
+    F: Future<Output = Result<Committed, SubmitError>>,
+{
+    let failed = |why: SubmitError| E::from(submit_error(&why));
+    loop {
+        let (command, output) = plan()?;
+        let Some(command) = command else { return Ok(output) };
+        match submit(command.clone()).await {
             Ok(done) => {
-                // Token keys change here before the answer. If this fails, the change is committed all the same.
                 let _ = service.cluster.wait_applied(done.index, deadline).await;
-                let _ = active::load(service);
                 return Ok(output);
             }
-            Err(SubmitError::Rejected(Rejection::Changed)) => {}
+            Err(SubmitError::Rejected(Rejection::Changed)) => {
+                service.cluster.read_barrier(deadline).await.map_err(failed)?;
+            }
             // A command that is repeated after a change of leader may conflict with its own first attempt.
             Err(SubmitError::DeadlineExceeded)
                 if service.cluster.read_barrier(deadline).await.is_ok()
-                    && is_applied(service, &command) =>
+                    && is_applied(service, command.unguarded()) =>
             {
                 return Ok(output);
             }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Service;
 use crate::errors::submit_error;
-use crate::settings::change::encode;
+use crate::settings::change::{compare_and_swap, encode};
 use crate::settings::decode;
 
 /// The record, which is stored as JSON. Texts are hashes, and times are in milliseconds since the Unix epoch.
@@ -97,8 +97,9 @@ pub(super) async fn change<R>(
     user: &UserId,
     mut change: impl FnMut(&mut Record) -> Result<R, ErrorBody>,
 ) -> Result<R, ErrorBody> {
-    loop {
-        let (old, mut record) = read(service, user).await?;
+    let plan = || {
+        let old = service.reads.read_inline(|view| view.invitations(user))?;
+        let mut record: Record = decode(old.as_ref()).unwrap_or_default();
         let now_ms = service.unix_ms();
         record.invitations.retain(|it| it.expires_at_ms > now_ms);
         let output = change(&mut record)?;
@@ -107,10 +108,11 @@ pub(super) async fn change<R>(
             record.invitations.remove(0);
         }
         let new = (record != Record::default()).then(|| encode(&record)).transpose()?;
-        if old == new || commit(service, user, SignInChange::Invitations { old, new }).await? {
-            return Ok(output);
-        }
-    }
+        let change = (old != new).then_some(SignInChange::Invitations { old, new });
+        Ok((change.map(|change| Command::SignIn { user: user.clone(), change }), output))
+    };
+    let deadline = service.deadline();
+    compare_and_swap(service, deadline, plan, |command| service.submit(command, deadline)).await
 }
 
 #[cfg(test)]

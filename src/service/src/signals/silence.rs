@@ -108,7 +108,7 @@ async fn interrupt_silent(
     });
     let (mut silent, next) = found.await?;
     if active::load(service)?.filter.is_some() {
-        silent.retain(|(_, message)| service.filter.shares.pace(&message.sender, None).is_ok());
+        silent.retain(|(_, message)| service.filter.pace.reserve(&message.sender, None).is_ok());
     }
     // Some are refused, since they were finished just now.
     join_all(silent.into_iter().map(|(key, message)| interrupt(service, key, message))).await;

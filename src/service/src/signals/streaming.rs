@@ -87,7 +87,7 @@ async fn extend(
     let filter = settings.filter.as_ref().filter(|set| by.device.is_some() || set.back_ends);
     if let Some(filter) = filter {
         if by.device.is_some() {
-            sleep_until(service.filter.shares.pace(&by.user, Some(key))?).await;
+            sleep_until(service.filter.pace.reserve(&by.user, Some(key))?).await;
         }
         let rewrite =
             filter::check_stream_text(service, filter, (&key.0, message), text, true).await?;
