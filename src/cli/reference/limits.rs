@@ -233,7 +233,7 @@ fn responses() -> String {
         ("JWKS from a URL", bytes(service::MAX_JWKS_BYTES), "The fetch fails, and the previous keys stay in use"),
         ("Keys in a JWKS", count(MAX_KEYS), "Further ones are ignored"),
         ("Response of an ACME server", bytes(service::MAX_ACME_RESPONSE_BYTES), "The attempt fails"),
-        ("Certificate chain from ACME", bytes(service::MAX_CHAIN_BYTES), "In DER; the attempt fails"),
+        ("Certificate chain from ACME", bytes(roost_acme::MAX_CHAIN_BYTES), "In DER; the attempt fails"),
         ("Response of a bucket, except a download", bytes(backups::MAX_BUCKET_RESPONSE_BYTES), "The backup or command fails"),
         ("Pages of a bucket's listing", count(backups::MAX_LISTING_PAGES), "The backup or command fails"),
     ])

@@ -12,6 +12,7 @@
 //! | [`http`] | the API for backends and operators |
 //! | [`pages`] | what a browser sees: chat, console, the API's reference |
 
+mod features;
 mod listeners;
 mod session;
 mod bounds;
@@ -46,6 +47,7 @@ pub use roost_service::{Certificate, EdgeOptions, Hub, LocalReceiver, Supervisor
 /// What every connection of this node shares. It dereferences to the service.
 pub(crate) struct Context {
     service: Arc<Service>,
+    features: Arc<features::Features>,
     gate: Gate,
     unsent: Unsent,
     load: Load,
@@ -54,12 +56,14 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    fn new(service: Arc<Service>, load: Load, has_metrics_port: bool) -> Arc<Self> {
+    fn new(core: &Arc<roost_service::Core>, load: Load, has_metrics_port: bool) -> Arc<Self> {
+        let service = Arc::<Service>::clone(core);
         Arc::new(Self {
             gate: Gate::new(&service.options),
             unsent: Unsent::within(service.options.max_unsent_bytes),
             load,
             has_metrics_port,
+            features: features::Features::new(core),
             service,
         })
     }
@@ -136,12 +140,21 @@ impl Edge {
             endpoint.set_server_config(Some(quic::server_config(certificate, &limits)?));
             Ok(())
         });
-        let service = Service::run((cluster, hub), auth, options, certificate, https, on_renewal);
-        let service = service.map_err(|why| match why {
+        let core = Service::run(
+            (cluster, hub),
+            auth,
+            options,
+            certificate,
+            Arc::clone(&https),
+            on_renewal,
+        );
+        let core = core.map_err(|why| match why {
             StartError::Authority(why) => EdgeError::Authority(why),
             StartError::Traces(why) => EdgeError::Traces(why),
         })?;
-        let context = Context::new(service, Load::busy_from(BUSY_SESSIONS), metrics.is_some());
+        let context = Context::new(&core, Load::busy_from(BUSY_SESSIONS), metrics.is_some());
+        roost_acme::start(&core, &https);
+        context.features.start();
         let edge = Self { context, address, quic };
         edge.spawn_listeners(listener, metrics, &tls);
         Ok(edge)
@@ -190,6 +203,7 @@ impl Edge {
     pub async fn shutdown(&self, grace: Duration) {
         self.context.stop(grace).await;
         quic::close(&self.quic);
+        self.context.features.backups.await_abort().await;
         self.context.flush().await;
     }
 

@@ -7,7 +7,7 @@ use roost_cluster::{Authority, CertificateRequest, ClusterOptions, EXPIRE_EVERY,
 use roost_config::NodeConfig;
 use roost_config::disk::DiskLimits;
 use roost_config::keys::{KeyFolder, NodeKeys};
-use roost_service::backups::KEY_PREFIX;
+use roost_schedule::KEY_PREFIX;
 use roost_storage::files::bucket::Stage;
 use roost_storage::store::View;
 

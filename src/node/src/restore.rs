@@ -279,7 +279,7 @@ fn pause_outbound(store: &Store) -> anyhow::Result<Vec<Command>> {
             Command::SetWebhook { id, settings, after: None }
         })
         .collect();
-    commands.extend(store.view(|view| roost_service::wechat::pause_all(view, PAUSED_BY_RESTORE))?);
+    commands.extend(store.view(|view| roost_wechat::pause_all(view, PAUSED_BY_RESTORE))?);
     // The restored cluster must not prune the old cluster's backups either.
     if let Some(record) = store.view(|view| view.metadata(&schedule_key()))?
         && let Ok(schedule) = serde_json::from_slice::<Schedule>(&record)

@@ -13,7 +13,7 @@ use roost_cluster::recovery::{self, Survey};
 use roost_cluster::{MemberNode, NodeId};
 use roost_config::disk::{is_full_disk, remove_folder};
 use roost_config::{LAST_VERDICT_FILE, NodeConfig};
-use roost_service::backups::SavedDestination;
+use roost_schedule::SavedDestination;
 use roost_storage::command::Command;
 use roost_storage::engine;
 use roost_storage::fs::Disk;

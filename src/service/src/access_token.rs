@@ -14,7 +14,7 @@ const MAX_LIFETIME: Duration = Duration::from_secs(2 * 60 * 60);
 const FAILURE_TTL: Duration = Duration::from_secs(1);
 
 /// The last result of fetching a token, and until when it is used.
-pub(crate) struct AccessToken<E>(Mutex<Option<(Result<String, E>, Instant)>>);
+pub struct AccessToken<E>(Mutex<Option<(Result<String, E>, Instant)>>);
 
 impl<E> Default for AccessToken<E> {
     fn default() -> Self {
@@ -25,7 +25,7 @@ impl<E> Default for AccessToken<E> {
 impl<E: Clone> AccessToken<E> {
     /// Returns the cached token, unless it has expired or is the `rejected` one. Otherwise awaits `fetch` for a new
     /// token and its lifetime.
-    pub(crate) async fn get(
+    pub async fn get(
         &self,
         rejected: Option<&str>,
         fetch: impl Future<Output = Result<(String, Duration), E>>,

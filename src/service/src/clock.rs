@@ -13,7 +13,7 @@ use crate::{Admin, Service};
 pub(crate) const ACCEPT: &str = "roost node accept-clock";
 
 /// How far the cluster's clocks are behind its log, if that is more than clocks differ.
-pub(crate) fn behind_ms(cluster: &Cluster) -> Option<u64> {
+pub fn behind_ms(cluster: &Cluster) -> Option<u64> {
     Some(cluster.token_time_ms().saturating_sub(cluster.unix_ms())).filter(|ms| *ms > CLOCK_SKEW_MS)
 }
 

@@ -36,13 +36,13 @@ const _: () = {
 };
 
 /// Parses a user ID. The decoder has already checked its length.
-pub(crate) fn user_id(text: &str) -> Result<model::UserId, ErrorBody> {
+pub fn user_id(text: &str) -> Result<model::UserId, ErrorBody> {
     let user = model::UserId::new(text).map_err(|why| bad_request(why.to_string()))?;
     if user.is_feed() { Err(bad_request("this user ID is reserved")) } else { Ok(user) }
 }
 
 /// Parses a device ID.
-pub(crate) fn device_id(text: &str) -> Result<model::DeviceId, ErrorBody> {
+pub fn device_id(text: &str) -> Result<model::DeviceId, ErrorBody> {
     model::DeviceId::new(text).map_err(|why| bad_request(why.to_string()))
 }
 

@@ -18,7 +18,7 @@ pub fn error(code: ErrorCode, message: impl Into<String>) -> ErrorBody {
 }
 
 /// A `bad_request`.
-pub(crate) fn bad_request(message: impl Into<String>) -> ErrorBody {
+pub fn bad_request(message: impl Into<String>) -> ErrorBody {
     error(ErrorCode::BadRequest, message)
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn needs_connection() -> ErrorBody {
 }
 
 /// Adds a field's name to an error.
-pub(crate) fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ErrorBody> {
+pub fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ErrorBody> {
     read.map_err(|why| ErrorBody { message: format!("`{name}`: {}", why.message), ..why })
 }
 

@@ -6,10 +6,9 @@ use futures_util::FutureExt as _;
 use roost_api::Warning;
 use roost_cluster::jobs::{Job, JobProblem, Run};
 
-use crate::notifications::senders;
 use crate::{
-    Service, acme, authority, backups, outbound, policies, presence, profiles, providers, search,
-    settings, signals, streams, tls, wechat,
+    Service, authority, outbound, policies, presence, profiles, providers, search, settings,
+    signals, streams, tls,
 };
 
 impl Service {
@@ -39,14 +38,9 @@ pub(crate) fn start_external(
     service.spawn(Job::on_demand("disk_shares"), |it| policies::disk_shares::run(it).boxed());
     search::start(service);
     providers::start(service);
-    acme::start(service, &https);
     if let Some(files) = service.options.tls.clone() {
         tls::start(&service.jobs, https, files);
     }
-    backups::start(service);
-    senders::start(service);
-    service.spawn(wechat::replies::job(), |it| wechat::replies::run(it).boxed());
-    service.spawn(wechat::media::job(), |it| wechat::media::run(it).boxed());
     service.spawn(outbound::job(), |it| outbound::follow(it).boxed());
 }
 

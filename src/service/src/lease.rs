@@ -45,7 +45,7 @@ impl Deref for Lease {
 }
 
 impl Lease {
-    pub(crate) fn new(credential: Credential) -> Self {
+    pub fn new(credential: Credential) -> Self {
         Self {
             credential,
             url: None,

@@ -1,7 +1,9 @@
-//! Every operation of a node, whatever interface it comes by: its validation, authorization and execution.
+//! The core of the service: it checks a request, turns it into a command or a query, and wakes the sessions that its result concerns.
 //!
 //! WebSocket, QUIC and HTTP (in `roost-edge`) and [`bots`] are adapters to [`Service`]. It holds no state that
 //! matters: queues, cursors and conversations are the cluster's, so a client may go to any node at any time.
+//! WeChat, push senders, scheduled backups, sign-in and ACME are crates above it. They reach it through [`Core`], and it asks
+//! them through [`Features`].
 //!
 //! This crate is internal to the server: its Rust interface changes between releases.
 //!
@@ -13,21 +15,20 @@
 //! | [`revocations`] | revokes a leaked token with all that it has issued |
 //! | [`reads`] | reads the store: fresh enough, and cut to a frame |
 //! | [`hub`] | who is connected, and waking their sessions |
-//! | [`messages`] to [`wechat`] | one module for each feature, named as in the protocol and the store |
-//! | [`sign_in`] | signs people in, through a provider or an invitation |
+//! | [`messages`] to [`bots`] | one module for each feature, named as in the protocol and the store |
 //! | [`admin`] | the cluster and its nodes, for administrators |
 //! | [`filter`], [`policies`] | what the application allows |
 //! | [`settings`] | what administrators set for all nodes at once |
 //! | [`signers`], [`providers`] | the keys that sign tokens |
-//! | [`authority`], [`acme`], [`tls`] | the cluster's certificate authority, and the HTTPS certificate |
-//! | [`backups`] | scheduled backups |
+//! | [`authority`], [`tls`] | the cluster's certificate authority, and the HTTPS certificate |
 //! | [`jobs`] | starts the background jobs |
 //! | [`metrics`], [`warnings`], [`verdict`], [`traces`] | what a node tells its operator |
 
 mod options;
+mod features;
 pub mod errors;
 pub mod limits;
-mod convert;
+pub mod convert;
 mod proof;
 mod lease;
 mod revocations;
@@ -35,17 +36,17 @@ pub mod carry_over;
 pub mod requests;
 pub mod reads;
 pub mod hub;
-mod messages;
+pub mod messages;
 mod reactions;
 mod receipts;
 mod conversations;
 mod members;
 mod relations;
-mod profiles;
+pub mod profiles;
 pub mod devices;
 pub mod queues;
 mod streams;
-mod notifications;
+pub mod notifications;
 mod presence;
 mod signals;
 mod reports;
@@ -54,27 +55,23 @@ pub mod files;
 mod retention;
 pub mod users;
 mod directory;
-pub mod sign_in;
 mod imports;
 pub mod webhooks;
 mod bots;
-pub mod wechat;
 pub mod admin;
 mod filter;
-mod policies;
-mod settings;
+pub mod policies;
+pub mod settings;
 pub mod signers;
 mod signing;
 pub mod providers;
 pub mod authority;
-mod acme;
 pub mod tls;
-pub mod backups;
-mod clock;
+pub mod clock;
 mod timed;
 mod jobs;
-mod outbound;
-mod access_token;
+pub mod outbound;
+pub mod access_token;
 mod process;
 pub mod metrics;
 mod usage;
@@ -103,6 +100,7 @@ use self::requests::budget::Budget;
 use self::traces::Traces;
 use self::webhooks::delivery::{self, CallStatuses};
 
+pub use features::{Core, Features};
 pub use hub::registry::Hub;
 pub use lease::Lease;
 pub use options::{EdgeOptions, Supervisor};
@@ -143,7 +141,6 @@ pub struct Service {
     health: Health,
     /// How the calls of each webhook went.
     webhooks: CallStatuses,
-    bridges: wechat::Bridges,
     /// The message filter's client.
     filter: Filter,
     /// This node's copy of the cluster's settings.
@@ -152,12 +149,6 @@ pub struct Service {
     changing_settings: tokio::sync::Mutex<()>,
     /// Held while this node publishes or replaces its token key, or retires it in order to leave.
     changing_signer: tokio::sync::Mutex<()>,
-    /// Held while a backup is moved to its destination, so that a shutdown can wait for the abort.
-    uploading: tokio::sync::Mutex<()>,
-    /// How far a restored node is with its files.
-    restoring: parking_lot::Mutex<Option<roost_api::Warning>>,
-    /// Why this node could not make backups, or restore them.
-    backup_risks: parking_lot::Mutex<Vec<roost_api::Warning>>,
     /// The fault of a store that no peer could repair, until a check passes.
     pub corruption: Arc<parking_lot::Mutex<Option<String>>>,
     /// When the cluster's CA or this node's certificate ends, in milliseconds since the Unix epoch.
@@ -165,11 +156,12 @@ pub struct Service {
     rate_limiters: policies::rates::RateLimiters,
     unrecorded_bytes: policies::disk_shares::Unrecorded,
     links: admin::Links,
-    sign_ins: sign_in::State,
     check: admin::Check,
     /// Called, on a thread that may block, when the store has passed a full check.
     pub on_check_passed: OnceLock<Arc<dyn Fn() + Send + Sync>>,
     began: Instant,
+    /// Set before any request arrives.
+    features: OnceLock<std::sync::Weak<dyn Features>>,
     /// The background jobs that stop with the service.
     pub jobs: Jobs,
 }
@@ -196,7 +188,7 @@ impl Service {
         certificate: Certificate,
         https: Arc<tls::Certificates>,
         on_renewal: OnRenewal,
-    ) -> Result<Arc<Self>, StartError> {
+    ) -> Result<Arc<Core>, StartError> {
         let network = Network::new(options.outbound_proxy.clone(), &options.webhook_authorities);
         let (network, health) = (network.map_err(StartError::Authority)?, Health::default());
         let client = delivery::Caller::new(&network, &options).map_err(StartError::Authority)?;
@@ -221,7 +213,7 @@ impl Service {
         };
         jobs::start_external(&service, in_use, https);
         delivery::start(&service, client);
-        Ok(service)
+        Ok(Core::of(service))
     }
 
     /// Starts a service that uses neither files nor the network, for the simulation.
@@ -230,8 +222,8 @@ impl Service {
         hub: Arc<Hub>,
         auth: Auth,
         options: EdgeOptions,
-    ) -> Arc<Self> {
-        Self::new(cluster, hub, auth, options, None, Default::default())
+    ) -> Arc<Core> {
+        Core::of(Self::new(cluster, hub, auth, options, None, Default::default()))
     }
 
     /// Has a [local](Self::run_local) service call webhooks while this node leads. All calls go to `receiver`.
@@ -256,23 +248,19 @@ impl Service {
             searches: search::Searches::default(),
             transfers: files::Slots::default(),
             webhooks: CallStatuses::default(),
-            bridges: wechat::Bridges::default(),
             filter: Filter::new(health.of(outbound::FILTER, "")),
             settings: settings::active::Cache::default(),
             changing_settings: tokio::sync::Mutex::default(),
             changing_signer: tokio::sync::Mutex::default(),
-            uploading: tokio::sync::Mutex::default(),
-            restoring: None.into(),
-            backup_risks: Vec::new().into(),
             corruption: Arc::default(),
             certificates_end_ms: None.into(),
             rate_limiters: policies::rates::RateLimiters::default(),
             unrecorded_bytes: policies::disk_shares::Unrecorded::default(),
             links: admin::Links::default(),
-            sign_ins: sign_in::State::default(),
             check: admin::Check::default(),
             on_check_passed: OnceLock::new(),
             began: Instant::now(),
+            features: OnceLock::new(),
             jobs: cluster.jobs().new_group(),
             metrics: Metrics::new(options.data.clone()),
             cluster,
@@ -293,7 +281,7 @@ impl Service {
     }
 
     /// Waits until this node has applied every write that was committed before the call.
-    pub(crate) async fn read_barrier(&self) -> Result<(), roost_protocol::ErrorBody> {
+    pub async fn read_barrier(&self) -> Result<(), roost_protocol::ErrorBody> {
         let barrier = self.cluster.read_barrier(self.deadline());
         barrier.await.map(drop).map_err(|why| errors::submit_error(&why))
     }
@@ -326,7 +314,7 @@ impl Service {
     }
 
     /// Whether this node is the leader.
-    pub(crate) fn leads(&self) -> bool {
+    pub fn leads(&self) -> bool {
         self.cluster.is_leader()
     }
 
@@ -371,9 +359,8 @@ impl Service {
         let _ = timeout(grace, gone).await;
     }
 
-    /// After [`stop`](Self::stop): lets a backup abort its upload, and exports the last traces.
+    /// After [`stop`](Self::stop): exports the last traces.
     pub async fn flush(&self) {
-        drop(timeout(roost_backups::ABORT_GRACE, self.uploading.lock()).await);
         if let Some(traces) = &self.traces {
             traces.stop().await;
         }

@@ -11,7 +11,6 @@ use crate::errors::error;
 
 pub use roost_search::limits as search;
 
-pub use crate::acme::MAX_CHAIN_BYTES;
 pub use crate::presence::MAX_WATCHED;
 
 /// Longest response of a filter or a bot, in bytes: some messages at their longest.
@@ -108,7 +107,7 @@ pub const MAX_WECHAT_MEDIA_BYTES: usize = 32 * 1024 * 1024;
 pub const PROFILES_THAT_FIT: usize = 32;
 
 /// Rejects a field that is too long.
-pub(crate) fn check_bytes(name: &str, bytes: usize, max: usize) -> Result<(), ErrorBody> {
+pub fn check_bytes(name: &str, bytes: usize, max: usize) -> Result<(), ErrorBody> {
     if bytes <= max {
         return Ok(());
     }
@@ -116,12 +115,12 @@ pub(crate) fn check_bytes(name: &str, bytes: usize, max: usize) -> Result<(), Er
 }
 
 /// [`check_bytes`] for an optional string.
-pub(crate) fn check_text(name: &str, text: Option<&str>, max: usize) -> Result<(), ErrorBody> {
+pub fn check_text(name: &str, text: Option<&str>, max: usize) -> Result<(), ErrorBody> {
     check_bytes(name, text.map_or(0, str::len), max)
 }
 
 /// Rejects a list with too many elements.
-pub(crate) fn check_count(name: &str, count: usize, max: usize) -> Result<(), ErrorBody> {
+pub fn check_count(name: &str, count: usize, max: usize) -> Result<(), ErrorBody> {
     if count <= max {
         return Ok(());
     }

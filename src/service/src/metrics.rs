@@ -126,11 +126,11 @@ pub struct Metrics {
     pub certificate: CertificateMetrics,
     latency: LatencyMetrics,
     files: FileMetrics,
-    pub(crate) outbound: OutboundMetrics,
+    pub outbound: OutboundMetrics,
     pub(crate) search: search::SearchMetrics,
     acknowledged: TimingsHistogram,
     synced: TimingsHistogram,
-    pub(crate) backups: backups::BackupMetrics,
+    pub backups: backups::BackupMetrics,
 }
 
 impl Metrics {

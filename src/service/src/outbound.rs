@@ -17,17 +17,17 @@ use crate::limits::{MAX_VENDOR_RESPONSE_BYTES, check_bytes};
 use crate::{EdgeOptions, Service};
 
 /// Default timeout for a stalled transfer.
-pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(10);
+pub const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 // The kinds of callers, as metrics and warnings name them.
 pub(crate) const WEBHOOK: &str = "webhook";
 pub(crate) const FILTER: &str = "filter";
-pub(crate) const PUSH: &str = "push";
-pub(crate) const WECHAT: &str = "wechat";
-pub(crate) const BUCKET: &str = "bucket";
+pub const PUSH: &str = "push";
+pub const WECHAT: &str = "wechat";
+pub const BUCKET: &str = "bucket";
 pub(crate) const FILE_BUCKET: &str = "file_bucket";
 pub(crate) const TRACES: &str = "traces";
-pub(crate) const ACME: &str = "acme";
+pub const ACME: &str = "acme";
 pub(crate) const JWKS: &str = "jwks";
 
 pub(crate) fn job() -> Job {
@@ -73,12 +73,12 @@ pub(crate) fn warnings(service: &Service) -> Vec<Warning> {
 }
 
 /// The networks allowed for webhooks and the filter.
-pub(crate) fn receivers(options: &EdgeOptions) -> Reach {
+pub fn receivers(options: &EdgeOptions) -> Reach {
     Reach::Within(options.webhook_networks.as_slice().into())
 }
 
 /// The addresses allowed for a vendor: public ones, and optionally those allowed for webhooks.
-pub(crate) fn vendors(options: &EdgeOptions, allows_private: bool) -> Reach {
+pub fn vendors(options: &EdgeOptions, allows_private: bool) -> Reach {
     if allows_private {
         Reach::PublicOr(options.webhook_networks.as_slice().into())
     } else {
@@ -87,32 +87,29 @@ pub(crate) fn vendors(options: &EdgeOptions, allows_private: bool) -> Reach {
 }
 
 /// Refuses a URL that an administrator may not have this node call.
-pub(crate) fn check_url(options: &EdgeOptions, name: &str, url: &str) -> Result<(), ErrorBody> {
+pub fn check_url(options: &EdgeOptions, name: &str, url: &str) -> Result<(), ErrorBody> {
     let checked =
         url.parse().or(Err("not a valid URL")).and_then(|url| receivers(options).check(&url));
     field(name, checked.map_err(bad_request))
 }
 
 /// Checks a base URL that an administrator gave, and returns it without a final slash.
-pub(crate) fn base_url(options: &EdgeOptions, name: &str, url: &str) -> Result<String, ErrorBody> {
+pub fn base_url(options: &EdgeOptions, name: &str, url: &str) -> Result<String, ErrorBody> {
     check_bytes(name, url.len(), MAX_URL_BYTES / 8)?;
     check_url(options, name, url)?;
     Ok(url.trim().trim_end_matches('/').to_owned())
 }
 
 /// A vendor's response.
-pub(crate) struct Answer {
-    pub(crate) status: StatusCode,
-    pub(crate) retry_after: Option<Duration>,
+pub struct Answer {
+    pub status: StatusCode,
+    pub retry_after: Option<Duration>,
     /// `null` if the body is not JSON.
-    pub(crate) json: Value,
+    pub json: Value,
 }
 
 /// Makes a request to a vendor.
-pub(crate) async fn ask(
-    http: &Client,
-    request: RequestBuilder,
-) -> Result<Answer, roost_outbound::Error> {
+pub async fn ask(http: &Client, request: RequestBuilder) -> Result<Answer, roost_outbound::Error> {
     let mut response = http.send(request).await?;
     // The status counts, also if the body breaks off.
     let body = response.read(MAX_VENDOR_RESPONSE_BYTES).await.unwrap_or_default();
@@ -121,7 +118,7 @@ pub(crate) async fn ask(
 }
 
 /// Another service's name for an error, if it looks like one. Its free text is never shown: that may repeat a secret.
-pub(crate) fn error_code(value: &Value) -> &str {
+pub fn error_code(value: &Value) -> &str {
     let is_code = |code: &&str| {
         code.len() <= 40 && code.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'_')
     };
@@ -130,7 +127,7 @@ pub(crate) fn error_code(value: &Value) -> &str {
 
 /// An error with its root cause, which is the part that names a refused connection or an unknown certificate.
 /// It may repeat the other side's words, so it is escaped and shortened.
-pub(crate) fn with_cause(error: &(dyn Error + 'static)) -> String {
+pub fn with_cause(error: &(dyn Error + 'static)) -> String {
     remote_error(&match std::iter::successors(error.source(), |&cause| cause.source()).last() {
         Some(cause) => format!("{error}: {cause}"),
         None => error.to_string(),

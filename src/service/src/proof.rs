@@ -110,7 +110,7 @@ impl Service {
     }
 
     /// Lets a request that arrives right after a start wait briefly for its end.
-    pub(crate) async fn await_start(&self) {
+    pub async fn await_start(&self) {
         if !self.cluster.has_started() && self.cluster.unfit().is_none() && !self.has_stopped() {
             let started =
                 tokio::time::timeout(self.options.barrier_timeout, self.cluster.started());

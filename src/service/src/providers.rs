@@ -238,7 +238,7 @@ fn is_url(source: &str) -> bool {
 }
 
 /// The host of a key set's source, if it is another machine that is reached without TLS.
-pub(crate) fn unencrypted_host(source: &str) -> Option<String> {
+pub fn unencrypted_host(source: &str) -> Option<String> {
     let url = Url::parse(source).ok().filter(|url| url.scheme() == "http")?;
     let is_loopback = match url.host()? {
         Host::Domain(name) => name == "localhost",

@@ -24,7 +24,7 @@ const KEPT_MS: u64 = (MAX_TOKEN_TTL_S + 86_400) * 1_000;
 /// The cluster's setting. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Revocations {
+pub struct Revocations {
     /// User tokens that the cluster signed up to this time are revoked.
     user_tokens_ms: Option<u64>,
     /// By the hash of a name: what its tokens from up to this time have issued is revoked.
@@ -100,7 +100,7 @@ impl Revocations {
     }
 
     /// Checks a user token that the cluster signed at this time, or an invitation.
-    pub(crate) fn check_user_token(&self, signed_ms: u64) -> Result<(), ErrorBody> {
+    pub fn check_user_token(&self, signed_ms: u64) -> Result<(), ErrorBody> {
         match Some(signed_ms) <= self.user_tokens_ms {
             true => {
                 Err(error(ErrorCode::Unauthorized, "the token was revoked, with all user tokens"))

@@ -1,7 +1,7 @@
 //! Cluster-wide settings, stored as replicated metadata records that each node watches.
 
-pub(crate) mod active;
-pub(crate) mod change;
+pub mod active;
+pub mod change;
 
 pub(crate) mod long_text;
 
@@ -38,7 +38,7 @@ async fn follow(service: &Service) {
 }
 
 /// A setting, as this node has it; `None` if there is none.
-pub(crate) async fn read<T: DeserializeOwned>(
+pub async fn read<T: DeserializeOwned>(
     service: &Service,
     key: MetadataKey,
 ) -> Result<Option<T>, ErrorBody> {
@@ -47,19 +47,19 @@ pub(crate) async fn read<T: DeserializeOwned>(
 }
 
 /// Like [`read`], but inline.
-pub(crate) fn stored<T: DeserializeOwned>(
+pub fn stored<T: DeserializeOwned>(
     service: &Service,
     key: &MetadataKey,
 ) -> Result<Option<T>, ErrorBody> {
     Ok(decode(service.reads.metadata(key)?.as_ref()))
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(record: Option<&Bytes>) -> Option<T> {
+pub fn decode<T: DeserializeOwned>(record: Option<&Bytes>) -> Option<T> {
     serde_json::from_slice(record?).ok()
 }
 
 /// Overwrites a setting for all nodes, or removes it. A value that depends on the old one needs [`change`].
-pub(crate) async fn keep<T: Serialize>(
+pub async fn keep<T: Serialize>(
     service: &Service,
     key: MetadataKey,
     value: Option<&T>,
@@ -69,7 +69,7 @@ pub(crate) async fn keep<T: Serialize>(
 }
 
 /// The command that sets or removes a metadata record.
-pub(crate) fn metadata_command<T: Serialize>(
+pub fn metadata_command<T: Serialize>(
     about: MetadataKey,
     value: Option<&T>,
 ) -> Result<Command, ErrorBody> {

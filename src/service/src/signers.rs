@@ -217,7 +217,7 @@ pub(crate) async fn follow(service: &Service) -> bool {
 ///
 /// # Errors
 /// `not_available` if the other nodes would refuse its tokens.
-pub(crate) async fn signer(service: &Service) -> Result<&SigningKey, ErrorBody> {
+pub async fn signer(service: &Service) -> Result<&SigningKey, ErrorBody> {
     let accepted = || {
         // If the store is unavailable, the keys are as they were last read.
         let _ = active::load(service);

@@ -4,7 +4,7 @@
 //! certificate, or else the one from ACME. Files are polled, so a renewal needs no restart. A working certificate is
 //! replaced only by one that works too ([`Validity`]).
 
-pub(crate) mod validity;
+pub mod validity;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -92,7 +92,7 @@ impl Certificates {
     ///
     /// # Errors
     /// Why it is unusable, or worse than the one in use, which then stays.
-    pub(crate) fn show(
+    pub fn show(
         &self,
         chain: Vec<CertificateDer<'static>>,
         key: PrivateKeyDer<'static>,
@@ -120,12 +120,12 @@ impl Certificates {
     }
 
     /// Why the last attempt to obtain or renew the certificate failed.
-    pub(crate) fn problem(&self) -> Option<String> {
+    pub fn problem(&self) -> Option<String> {
         self.problem.read().clone()
     }
 
     /// Records the outcome of such an attempt. Returns whether it differs from the last one.
-    pub(crate) fn set_problem(&self, problem: Option<&str>) -> bool {
+    pub fn set_problem(&self, problem: Option<&str>) -> bool {
         let before = std::mem::replace(&mut *self.problem.write(), problem.map(str::to_owned));
         before.as_deref() != problem
     }
@@ -141,7 +141,7 @@ impl Certificates {
     }
 
     /// Replaces the ACME challenge certificates.
-    pub(crate) fn answer(
+    pub fn answer(
         &self,
         challenges: impl Iterator<Item = (String, CertificateDer<'static>, PrivateKeyDer<'static>)>,
     ) {

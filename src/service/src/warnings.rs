@@ -50,9 +50,11 @@ pub fn all(service: &Service) -> Vec<Warning> {
         let action = "Start the nodes that are down. Otherwise use `roost files repair`, or recall the messages that have those files";
         all.push(Warning::new("files_unavailable", message, action, true));
     }
-    let restoring = crate::backups::recovery::warning(service);
+    let of_features = service.features().map(|it| it.warnings()).unwrap_or_default();
     // During a restore, its own warning covers missing objects.
-    if let (objects @ 1.., None) = (service.cluster.file_status().lost_objects, &restoring) {
+    if let objects @ 1.. = service.cluster.file_status().lost_objects
+        && !of_features.iter().any(|it| it.code == "files_restoring")
+    {
         let (message, action) = match service.cluster.bucket_refusal() {
             Some(why) => (
                 format!("{objects} objects of files cannot be read, such as {why}"),
@@ -66,9 +68,7 @@ pub fn all(service: &Service) -> Vec<Warning> {
         all.push(Warning::new("file_objects_lost", message, action, true));
     }
     all.extend(service.cluster.outgoing().progress().iter().filter_map(transfer));
-    all.extend(restoring);
-    all.extend(crate::backups::health::warning(service));
-    all.extend(service.backup_risks.lock().clone());
+    all.extend(of_features);
     all.extend(crate::clock::warning(service));
     all.extend(cluster_certificates(service));
     all.extend(service.corruption.lock().as_ref().map(|why| {

@@ -48,18 +48,18 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "Its bytes")
             .errors(&[404])
             .with(file),
-        put(BACKUP_HOLD_PATH, "setBackupHold", bind!(set_backup_hold(&by, path, body)))
+        put(BACKUP_HOLD_PATH, "setBackupHold", bind!(backups.set_backup_hold(&by, path, body)))
             .summary("Keep the deleted files that a running backup needs")
             .details("The ID is a random 32-bit number. Set the hold before the download, and again within two minutes.")
             .ok(200, "The hold")
             .errors(&[413]),
-        delete(BACKUP_HOLD_PATH, "endBackupHold", bind!(end_backup_hold(&by, path)))
+        delete(BACKUP_HOLD_PATH, "endBackupHold", bind!(backups.end_backup_hold(&by, path)))
             .summary("End a backup's hold")
             .ok(200, "It has ended"),
-        get(BACKUPS_PATH, "showBackups", bind!(backup_schedule(&by), WithETag))
+        get(BACKUPS_PATH, "showBackups", bind!(backups.backup_schedule(&by), WithETag))
             .summary("Read the schedule of automatic backups, and the last results")
             .ok(200, "The schedule"),
-        put(BACKUPS_PATH, "setBackups", bind!(set_backup_schedule(&by, &if_match, body), WithETag))
+        put(BACKUPS_PATH, "setBackups", bind!(backups.set_backup_schedule(&by, &if_match, body), WithETag))
             .summary("Set the schedule of automatic backups")
             .details("What is not named returns to its default. The leader makes the backups. A new or resumed destination that \
                  this node cannot write to is refused with 400. Turning `encrypt` on creates `backup.key` on this node if it \
@@ -80,7 +80,7 @@ async fn download(
     By(by): By<Admin>,
     Params(range): Params<BackupRange>,
 ) -> Result<Response, ApiError> {
-    let file = context.backup(&by, range).await?;
+    let file = context.features.backups.backup(&by, range).await?;
     Ok(([(CONTENT_TYPE.as_str(), FILE), ("roost-omits", "files")], Body::from_stream(file))
         .into_response())
 }
@@ -91,7 +91,7 @@ async fn transfer(
     Path(id): Path<u32>,
     Params(from): Params<BackupOffset>,
 ) -> Result<Response, ApiError> {
-    let file = context.backup_transfer(&by, id, from.offset).await?;
+    let file = context.features.backups.backup_transfer(&by, id, from.offset).await?;
     Ok(([(CONTENT_TYPE, FILE)], Body::from_stream(file)).into_response())
 }
 
@@ -101,5 +101,6 @@ async fn part(
     Path(name): Path<String>,
     Params(request): Params<PartChecksum>,
 ) -> Result<Response, ApiError> {
-    Ok(([(CONTENT_TYPE, FILE)], context.backup_part(&by, &name, &request).await?).into_response())
+    Ok(([(CONTENT_TYPE, FILE)], context.features.backups.backup_part(&by, &name, &request).await?)
+        .into_response())
 }

@@ -19,11 +19,14 @@ use axum::http::StatusCode;
 ///
 /// The result is sent as JSON with status 200, unless a function such as [`created`] follows the call and wraps it.
 macro_rules! bind {
-    ($method:ident(&by $($rest:tt)*)) => {
-        bind!($method(&by $($rest)*), axum::Json)
+    ($feature:ident.$method:ident(&by $($rest:tt)*) $(, $respond:expr)?) => {
+        bind!([features $feature] $method(&by $($rest)*) $(, $respond)?)
     };
-    ($method:ident(&by $($rest:tt)*), $respond:expr) => {
-        bind!(@($method, $respond) [] [] [] [_: $crate::http::NoBody] $($rest)*)
+    ($([$($field:ident)*])? $method:ident(&by $($rest:tt)*)) => {
+        bind!($([$($field)*])? $method(&by $($rest)*), axum::Json)
+    };
+    ($([$($field:ident)*])? $method:ident(&by $($rest:tt)*), $respond:expr) => {
+        bind!(@([$($($field)*)?] $method, $respond) [] [] [] [_: $crate::http::NoBody] $($rest)*)
     };
 
     // Each step moves one argument into the lists: [arguments] [path parameters] [other extractors] [body extractor].
@@ -46,13 +49,13 @@ macro_rules! bind {
         bind!(@$call [$($a)*, $value] $path $others $body $(, $($rest)*)?)
     };
 
-    (@($method:ident, $respond:expr) [$($a:tt)*] [$($(($name:ident $type:ty))+)?] [$($o:tt)*] [$($body:tt)*]) => {
+    (@([$($field:ident)*] $method:ident, $respond:expr) [$($a:tt)*] [$($(($name:ident $type:ty))+)?] [$($o:tt)*] [$($body:tt)*]) => {
         |axum::extract::State::<std::sync::Arc<$crate::Context>>(context),
          $crate::http::By(by),
          $($crate::http::input::Path::<($($type,)+)>(($($name,)+)),)?
          $($o)*
          $($body)*| async move {
-            Ok::<_, $crate::http::ApiError>($respond(context.$method(&by $($a)*).await?))
+            Ok::<_, $crate::http::ApiError>($respond(context$(.$field)*.$method(&by $($a)*).await?))
         }
     };
 }

@@ -16,24 +16,24 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-        get(SENDERS_PATH, "listPushSenders", bind!(list_senders(&by)))
+        get(SENDERS_PATH, "listPushSenders", bind!(senders.list_senders(&by)))
             .summary("List the push senders and their progress")
             .details("Only the node that sends, `leader`, knows the counts and errors.")
             .ok(200, "The senders, without their secrets")
             .errors(&[400]),
-        put(SENDER_PATH, "setPushSender", bind!(set_sender(&by, path, body)))
+        put(SENDER_PATH, "setPushSender", bind!(senders.set_sender(&by, path, body)))
             .summary("Create or change a push sender")
             .details("It notifies the devices whose push token names it as `service`. A paused sender resumes.")
             .ok(200, "It is set"),
-        delete(SENDER_PATH, "removePushSender", bind!(remove_sender(&by, &path)))
+        delete(SENDER_PATH, "removePushSender", bind!(senders.remove_sender(&by, &path)))
             .summary("Remove a push sender")
             .ok(200, "It was removed, with its credentials")
             .errors(&[404]),
-        put(SENDER_PAUSE_PATH, "pausePushSender", bind!(pause_sender(&by, &path, body)))
+        put(SENDER_PAUSE_PATH, "pausePushSender", bind!(senders.pause_sender(&by, &path, body)))
             .summary("Pause or resume a push sender")
             .ok(200, "Whether it is paused")
             .errors(&[404]),
-        post(SENDER_TEST_PATH, "testPushSender", bind!(test_sender(&by, &path, body)))
+        post(SENDER_TEST_PATH, "testPushSender", bind!(senders.test_sender(&by, &path, body)))
             .summary("Send a test notification")
             .ok(200, "What the push service answered")
             .errors(&[404]),
@@ -49,5 +49,5 @@ async fn key(
     State(context): State<Arc<Context>>,
     Path(name): Path<String>,
 ) -> Result<Json<WebPushKey>, ApiError> {
-    Ok(Json(context.web_push_key(&name).await?))
+    Ok(Json(context.features.senders.web_push_key(&name).await?))
 }

@@ -22,22 +22,22 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-        get(ACCOUNTS_PATH, "listWeChatAccounts", bind!(list_wechat_accounts(&by)))
+        get(ACCOUNTS_PATH, "listWeChatAccounts", bind!(wechat.list_wechat_accounts(&by)))
             .summary("List the bridges to official accounts")
             .details("Each node counts its own callbacks. Only `leader` sends replies.")
             .ok(200, "The accounts, without their secrets")
             .errors(&[400]),
-        put(ACCOUNT_PATH, "setWeChatAccount", bind!(set_wechat_account(&by, path, body)))
+        put(ACCOUNT_PATH, "setWeChatAccount", bind!(wechat.set_wechat_account(&by, path, body)))
             .summary("Create or change a bridge")
             .details("A paused bridge resumes.")
             .ok(200, "It is set")
             .errors(&[404]),
-        delete(ACCOUNT_PATH, "removeWeChatAccount", bind!(remove_wechat_account(&by, &path)))
+        delete(ACCOUNT_PATH, "removeWeChatAccount", bind!(wechat.remove_wechat_account(&by, &path)))
             .summary("Remove a bridge")
             .details("Its followers' users, messages and bindings stay.")
             .ok(200, "It was removed, with its credentials")
             .errors(&[404]),
-        put(ACCOUNT_PAUSE_PATH, "pauseWeChatAccount", bind!(pause_wechat_account(&by, &path, body)))
+        put(ACCOUNT_PAUSE_PATH, "pauseWeChatAccount", bind!(wechat.pause_wechat_account(&by, &path, body)))
             .summary("Pause or resume a bridge's replies")
             .ok(200, "Whether it is paused")
             .errors(&[404]),
@@ -53,24 +53,24 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It is committed; the body is empty")
             .errors(&[403, 404, 413, 504])
             .with(|shape| shape.raw_body = Some(("application/octet-stream", binary()))),
-        get(FOLLOWERS_PATH, "listFollowers", bind!(list_followers(&by, &path, query)))
+        get(FOLLOWERS_PATH, "listFollowers", bind!(wechat.list_followers(&by, &path, query)))
             .scope(Scope::Wechat)
             .audit(Audit::PerPath)
             .summary("Read a page of the followers who have written or were bound")
             .ok(200, "The followers")
             .errors(&[404]),
-        get(FOLLOWER_PATH, "readFollower", bind!(follower(&by, &path, &path)))
+        get(FOLLOWER_PATH, "readFollower", bind!(wechat.follower(&by, &path, &path)))
             .scope(Scope::Wechat)
             .summary("Read who a follower is, and whether replies are held")
             .ok(200, "The follower")
             .errors(&[404]),
-        put(FOLLOWER_PATH, "bindFollower", bind!(bind_follower(&by, &path, &path, body)))
+        put(FOLLOWER_PATH, "bindFollower", bind!(wechat.bind_follower(&by, &path, &path, body)))
             .scope(Scope::Wechat)
             .summary("Bind a follower to a user")
             .details("From then on the follower writes as this user, and is sent what this user receives.")
             .ok(200, "The follower")
             .errors(&[404]),
-        delete(FOLLOWER_PATH, "unbindFollower", bind!(unbind_follower(&by, &path, &path)))
+        delete(FOLLOWER_PATH, "unbindFollower", bind!(wechat.unbind_follower(&by, &path, &path)))
             .scope(Scope::Wechat)
             .summary("End a follower's binding")
             .ok(200, "The follower is its own user again")
@@ -83,7 +83,8 @@ pub(super) fn routes() -> Vec<Route> {
 pub(super) fn is_signed(context: &Context, uri: &Uri) -> bool {
     let name = uri.path().strip_prefix(ACCOUNTS_PATH).and_then(|rest| rest.strip_prefix('/'));
     name.is_some_and(|name| {
-        Query::try_from_uri(uri).is_ok_and(|Query(query)| context.is_from_wechat(name, &query))
+        Query::try_from_uri(uri)
+            .is_ok_and(|Query(query)| context.features.wechat.is_from_wechat(name, &query))
     })
 }
 
@@ -93,7 +94,7 @@ async fn echo(
     Params(query): Params<WeChatQuery>,
 ) -> Result<Public, ApiError> {
     // The signature does not cover `echostr`, so no browser may take it for a page.
-    let echo = context.echo_wechat(&name, &query).await?;
+    let echo = context.features.wechat.echo_wechat(&name, &query).await?;
     Ok(Public::whole(([(X_CONTENT_TYPE_OPTIONS, "nosniff")], echo)).await)
 }
 
@@ -106,11 +107,11 @@ async fn receive(
     // A client whose body ends early does not receive this.
     let body = to_bytes(request.into_body(), MAX_WECHAT_CALLBACK_BYTES).await.map_err(|_| {
         let why = format!("the callback is longer than {MAX_WECHAT_CALLBACK_BYTES} bytes");
-        if context.is_from_wechat(&name, &query) {
-            context.report_lost_callback(&name, &format!("{why}, or incomplete"));
+        if context.features.wechat.is_from_wechat(&name, &query) {
+            context.features.wechat.report_lost_callback(&name, &format!("{why}, or incomplete"));
         }
         ApiError::new(ErrorCode::TooLarge, why)
     })?;
-    context.receive_wechat(&name, &query, &body).await?;
+    context.features.wechat.receive_wechat(&name, &query, &body).await?;
     Ok(Public::whole(()).await)
 }

@@ -32,9 +32,9 @@ pub struct LocalEdge {
 impl LocalEdge {
     /// Sessions over a cluster; `hub` is the one that observes it.
     pub fn new(cluster: Cluster, hub: Arc<Hub>, auth: Auth, options: EdgeOptions) -> Self {
-        let service = Service::run_local(cluster, hub, auth, options);
+        let core = Service::run_local(cluster, hub, auth, options);
         // A low threshold, so that the simulation's few clients also exercise the busy path.
-        Self { context: Context::new(service, Load::busy_from(2), false) }
+        Self { context: Context::new(&core, Load::busy_from(2), false) }
     }
 
     /// Authenticates a backend's token, and returns the service with the proof of rights that its methods require.

@@ -18,7 +18,9 @@ pub(crate) const FORWARDED_PROTO: &str = "x-forwarded-proto";
 /// Whether the origin is a node of this cluster, or is allowed by the settings.
 pub(crate) fn is_origin_allowed(headers: &HeaderMap, context: &Context) -> bool {
     allowed(headers, &context.options.allowed_origins)
-        || headers.get(ORIGIN).is_some_and(|it| context.is_sign_in_origin(it.as_bytes()))
+        || headers
+            .get(ORIGIN)
+            .is_some_and(|it| context.features.sign_in.is_sign_in_origin(it.as_bytes()))
         || origin(headers).is_some_and(|(_, page)| {
             members(context).iter().any(|member| is_same_address(member, page))
         })

@@ -79,7 +79,7 @@ async fn begin(
     let session = context.begin_session(&request, nodes(&context, &headers)).await;
     // Only guesses count, so a valid link always works.
     if session.is_err()
-        && let Err(why) = context.admit_visitor(network_of(client, &headers)).await
+        && let Err(why) = context.features.sign_in.admit_visitor(network_of(client, &headers)).await
         && why.code == ErrorCode::RateLimited
     {
         return Err(why.into());

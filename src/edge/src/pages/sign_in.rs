@@ -40,18 +40,18 @@ pub(crate) fn routes() -> Vec<Route> {
             .details("An error's `message` is meant for the person, and the node's log has the cause.")
             .ok(200, "The user and the token")
             .errors(&[401, 403, 404, 429, 503]),
-        post(RENEWAL_PATH, "renewSignIn", bind!(renew_sign_in(&by)))
+        post(RENEWAL_PATH, "renewSignIn", bind!(sign_in.renew_sign_in(&by)))
             .audit(Audit::Never)
             .summary("Renew the token of an invited device")
             .ok(200, "The token"),
-        get(OWN_DEVICES_PATH, "listOwnDevices", bind!(own_devices(&by)))
+        get(OWN_DEVICES_PATH, "listOwnDevices", bind!(sign_in.own_devices(&by)))
             .summary("List the devices of the person who has signed in")
             .ok(200, "The devices"),
         post(OWN_DEVICES_PATH, "inviteOwnDevice", invite_own_device)
             .audit(Audit::Never)
             .summary("Create a link that signs a further device of the same person in")
             .ok(201, "The link, with its QR code"),
-        delete(OWN_DEVICE_PATH, "signOutOwnDevice", bind!(sign_out_own_device(&by, &path)))
+        delete(OWN_DEVICE_PATH, "signOutOwnDevice", bind!(sign_in.sign_out_own_device(&by, &path)))
             .audit(Audit::Never)
             .summary("Sign out a device of the person who has signed in")
             .ok(200, "It is signed out"),
@@ -60,15 +60,15 @@ pub(crate) fn routes() -> Vec<Route> {
             .details("It needs the policy `directory=anyone`.")
             .ok(200, "The page")
             .errors(&[413]),
-        put(SETTINGS_PATH, "setSignIn", bind!(set_sign_in(&by, body)))
+        put(SETTINGS_PATH, "setSignIn", bind!(sign_in.set_sign_in(&by, body)))
             .summary("Set how people sign in")
             .details("The node reads the provider's description first. A console's token is refused.")
             .ok(200, "The settings"),
-        get(SETTINGS_PATH, "readSignIn", bind!(sign_in_settings(&by)))
+        get(SETTINGS_PATH, "readSignIn", bind!(sign_in.sign_in_settings(&by)))
             .summary("Read how people sign in")
             .ok(200, "The settings")
             .errors(&[404]),
-        delete(SETTINGS_PATH, "removeSignIn", bind!(remove_sign_in(&by)))
+        delete(SETTINGS_PATH, "removeSignIn", bind!(sign_in.remove_sign_in(&by)))
             .summary("Remove the sign-in settings")
             .ok(200, "They are removed"),
         post(INVITATIONS_PATH, "invitePeople", invite)
@@ -77,11 +77,11 @@ pub(crate) fn routes() -> Vec<Route> {
             .ok(201, "The links")
             .ok_with::<Invitations>(200, "After a dry run: the users who need a confirmation")
             .errors(&[409]),
-        delete(USER_INVITATIONS_PATH, "cancelInvitations", bind!(cancel_invitations(&by, &path)))
+        delete(USER_INVITATIONS_PATH, "cancelInvitations", bind!(sign_in.cancel_invitations(&by, &path)))
             .summary("End a user's open invitations")
             .ok(200, "They have ended")
             .errors(&[404]),
-        delete(BINDING_PATH, "releaseUser", bind!(release_user(&by, &path)))
+        delete(BINDING_PATH, "releaseUser", bind!(sign_in.release_user(&by, &path)))
             .summary("Sign a user out, and give it to the next account that signs in with its ID")
             .ok(200, "It is released")
             .errors(&[404]),
@@ -107,8 +107,8 @@ async fn options(
     Extension(client): Extension<ClientAddress>,
     headers: HeaderMap,
 ) -> Result<Json<SignInOptions>, ApiError> {
-    let visitor = context.admit_visitor(network_of(client, &headers)).await?;
-    Ok(Json(context.sign_in_options(&visitor, nodes(&context, &headers)).await?))
+    let visitor = context.features.sign_in.admit_visitor(network_of(client, &headers)).await?;
+    Ok(Json(context.features.sign_in.sign_in_options(&visitor, nodes(&context, &headers)).await?))
 }
 
 async fn start(
@@ -117,8 +117,8 @@ async fn start(
     headers: HeaderMap,
     JsonBody(request): JsonBody<NewSignIn>,
 ) -> Result<Json<StartedSignIn>, ApiError> {
-    let visitor = context.admit_visitor(network_of(client, &headers)).await?;
-    Ok(Json(context.start_sign_in(&visitor, request).await?))
+    let visitor = context.features.sign_in.admit_visitor(network_of(client, &headers)).await?;
+    Ok(Json(context.features.sign_in.start_sign_in(&visitor, request).await?))
 }
 
 async fn sign_in(
@@ -128,8 +128,9 @@ async fn sign_in(
     headers: HeaderMap,
     JsonBody(proof): JsonBody<SignInProof>,
 ) -> Result<Json<SignedIn>, ApiError> {
-    let (visitor, page) = (context.admit_visitor(network_of(client, &headers)).await?, proof.page);
-    let signed_in = context.sign_in(&visitor, proof).await?;
+    let (visitor, page) =
+        (context.features.sign_in.admit_visitor(network_of(client, &headers)).await?, proof.page);
+    let signed_in = context.features.sign_in.sign_in(&visitor, proof).await?;
     match page {
         WebPage::Console => {
             details.lock().by = Some((signed_in.user.as_str().into(), Rights::Admin));
@@ -166,7 +167,8 @@ async fn invite(
     JsonBody(request): JsonBody<NewInvitations>,
 ) -> Result<(StatusCode, Json<Invitations>), ApiError> {
     let (has_qr, is_dry_run) = (request.qr, request.dry_run);
-    let mut made = context.invite(&by, request, default_url(&context, &headers)).await?;
+    let mut made =
+        context.features.sign_in.invite(&by, request, default_url(&context, &headers)).await?;
     if is_dry_run {
         details.lock().subject = Some("dry_run=true".to_owned());
         return Ok((StatusCode::OK, Json(made)));
@@ -185,7 +187,8 @@ async fn invite_own_device(
     headers: HeaderMap,
     _: NoBody,
 ) -> Result<(StatusCode, Json<Invitation>), ApiError> {
-    let mut invitation = context.invite_own_device(&by, default_url(&context, &headers)).await?;
+    let mut invitation =
+        context.features.sign_in.invite_own_device(&by, default_url(&context, &headers)).await?;
     invitation.qr = Some(qr_code(&invitation.url)?);
     Ok((StatusCode::CREATED, Json(invitation)))
 }

@@ -22,12 +22,12 @@ pub struct Tagged<T> {
 }
 
 impl<T: Serialize> Tagged<T> {
-    pub(crate) fn new(value: T) -> Self {
+    pub fn new(value: T) -> Self {
         Self { tag: tag(&value), value }
     }
 
     /// A larger response that contains this setting.
-    pub(crate) fn map<U>(self, wrap: impl FnOnce(T) -> U) -> Tagged<U> {
+    pub fn map<U>(self, wrap: impl FnOnce(T) -> U) -> Tagged<U> {
         Tagged { value: wrap(self.value), tag: self.tag }
     }
 }
@@ -42,7 +42,7 @@ pub enum Precondition {
 }
 
 impl Precondition {
-    pub(crate) fn check(&self, setting: &impl Serialize) -> Result<(), ChangeError> {
+    pub fn check(&self, setting: &impl Serialize) -> Result<(), ChangeError> {
         match self {
             Self::OneOf(tags) if !tags.contains(&tag(setting)) => Err(ChangeError::Changed),
             _ => Ok(()),

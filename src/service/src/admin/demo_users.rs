@@ -23,7 +23,7 @@ pub(crate) fn generate() -> Vec<(UserId, String)> {
 }
 
 /// A demo user's display name; `None` for other users.
-pub(crate) fn name(user: &UserId) -> Option<String> {
+pub fn name(user: &UserId) -> Option<String> {
     let (visit, name) = user.as_str().strip_prefix(PREFIX)?.split_once('-')?;
     let is_generated =
         visit.len() == RANDOM_LETTERS && visit.bytes().all(|letter| LETTERS.contains(&letter));

@@ -4,11 +4,11 @@
 //! Each takes a [proof](crate::Proof) of the rights that it needs, validates its request, and executes it.
 
 mod links;
-pub(crate) mod demo_users;
+pub mod demo_users;
 mod dev;
 
 pub(crate) mod conditional;
-pub(crate) mod status;
+pub mod status;
 mod nodes;
 mod join;
 mod keys;
@@ -25,10 +25,10 @@ pub use self::conditional::{ChangeError, Precondition, Tagged};
 pub(crate) use self::links::Links;
 
 /// The reason recorded for a manual pause.
-pub(crate) const PAUSED: &str = "an administrator paused it";
+pub const PAUSED: &str = "an administrator paused it";
 
 /// Validates the name of a push sender or WeChat bridge.
-pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {
+pub fn check_name(name: &str) -> Result<(), ErrorBody> {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     if is_plain && (1..=MAX_OUTLET_NAME_BYTES).contains(&name.len()) {
         return Ok(());

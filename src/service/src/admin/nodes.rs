@@ -9,8 +9,8 @@ use roost_config::host_of;
 use roost_config::limits::MAX_HOST_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode};
 
-use crate::backups::recovery::restoring_node;
 use crate::errors::{bad_request, error};
+use crate::files::store::restoring_node;
 use crate::{Admin, Service, signers};
 
 impl Service {

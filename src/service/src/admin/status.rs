@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::errors::error;
 use crate::retention::eviction::eviction_blocked;
-use crate::{Admin, Service, authority, backups, warnings};
+use crate::{Admin, Service, authority, warnings};
 
 /// How long a readiness probe waits for the leader.
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -78,7 +78,7 @@ impl Service {
             room: status.room.map(|space| DiskUsage { used: space.used, most: space.most }),
             eviction_blocked: status.eviction_blocked.map(eviction_blocked),
             alarm: status.alarm,
-            backups: backups::health::health(self),
+            backups: self.features().ok().and_then(|it| it.backup_health()),
             latency: Some(crate::latency::latency_status(&self.cluster)),
             warnings: warnings::all(self),
         })
@@ -139,7 +139,7 @@ fn time_status(time: roost_cluster::TimeStatus) -> TimeStatus {
     TimeStatus { clock, ahead_ms, stamped_ms, settled_ms }
 }
 
-pub(crate) fn log_position(model::LogPosition { term, index }: model::LogPosition) -> LogPosition {
+pub fn log_position(model::LogPosition { term, index }: model::LogPosition) -> LogPosition {
     LogPosition { term, index }
 }
 

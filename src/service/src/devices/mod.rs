@@ -25,7 +25,7 @@ pub(crate) fn device_kind(kind: protocol::DeviceKind) -> roost_storage::devices:
 }
 
 /// A device's kind, for clients.
-pub(crate) fn device_kind_out(kind: roost_storage::devices::DeviceKind) -> protocol::DeviceKind {
+pub fn device_kind_out(kind: roost_storage::devices::DeviceKind) -> protocol::DeviceKind {
     match kind {
         roost_storage::devices::DeviceKind::App => protocol::DeviceKind::App,
         roost_storage::devices::DeviceKind::Web => protocol::DeviceKind::Web,

@@ -7,7 +7,7 @@ mod download;
 mod manage;
 mod slots;
 mod buffers;
-mod store;
+pub mod store;
 mod upload;
 mod urls;
 

@@ -1,9 +1,6 @@
-//! Service methods that configure, check and repair the S3 bucket to which uploaded files move.
+//! Service methods that configure and check the S3 bucket to which uploaded files move.
 
-use roost_api::file_store::{
-    FileStore, FileStoreChange, FileStoreCheck, FileStoreCheckQuery, FileStoreRepair,
-    FileStoreRepaired,
-};
+use roost_api::file_store::{FileStore, FileStoreChange, FileStoreCheck, FileStoreCheckQuery};
 use roost_backups::{bucket_url, check_distinct, new_destination};
 use roost_cluster::{FileError, share_after};
 use roost_protocol::{ErrorBody, ErrorCode};
@@ -12,7 +9,7 @@ use roost_storage::files::bucket::{BucketCommand, BucketState, Destination, Obje
 
 use super::file_error;
 use crate::errors::{bad_request, error};
-use crate::{Admin, Service, backups};
+use crate::{Admin, Service};
 
 /// The value of `to` without a bucket.
 const DISK: &str = "disk";
@@ -30,7 +27,8 @@ fn has_objects(state: &BucketState) -> bool {
     state.check_empty(true).is_err()
 }
 
-fn cursor(after: Option<&str>) -> Result<Option<ObjectName>, ErrorBody> {
+/// The object after which a page begins.
+pub fn cursor(after: Option<&str>) -> Result<Option<ObjectName>, ErrorBody> {
     after
         .map(|name| {
             ObjectName::parse(name).ok_or_else(|| bad_request("`after` is not a page's `next`"))
@@ -112,9 +110,7 @@ impl Service {
         let (to, mut version) = (destination(&state, &change, previous)?, state.version);
         let new_bucket = to.clone().filter(|_| to != state.destination);
         if let Some(at) = &new_bucket {
-            backups::destination::admit_bucket(self, at)
-                .await
-                .map_err(|why| bad_request(why.to_string()))?;
+            self.features()?.admit_bucket(at).await?;
         }
         match &to {
             Some(at) if change.to.is_some() || to != state.destination => {
@@ -174,30 +170,9 @@ impl Service {
         (out.intact, out.next) = (page.intact, page.next.map(|name| name.to_string()));
         Ok(out)
     }
+}
 
-    /// Puts a page of lost objects back from backups.
-    pub async fn repair_file_store(
-        &self,
-        _: &Admin,
-        request: FileStoreRepair,
-    ) -> Result<FileStoreRepaired, ErrorBody> {
-        let after = cursor(request.after.as_deref())?;
-        self.read_barrier().await?;
-        let from = Box::pin(backups::recovery::open(self, request.backups, after.is_none())).await;
-        let from = from.map_err(|why| bad_request(format!("node {}: {why:#}", self.node_id())))?;
-        let page = self.cluster.restore_objects(&from, after, request.read).await;
-        let page = page.map_err(|why| error(ErrorCode::NotAvailable, why.to_string()))?;
-        let mut out = FileStoreRepaired::default();
-        [out.repaired, out.lost] = [page.copied, page.missing]
-            .map(|names| names.iter().map(ToString::to_string).collect());
-        out.next = page.next.map(|name| name.to_string());
-        if out.next.is_none() {
-            let parts = self.cluster.restore_parts(&from).await;
-            for (name, exists) in parts.map_err(|why| error(ErrorCode::NotAvailable, why))? {
-                (if exists { &mut out.repaired } else { &mut out.lost }).push(name.to_string());
-            }
-            backups::recovery::forget_removed_node(self).await?;
-        }
-        Ok(out)
-    }
+/// The node that has yet to fetch files of a restore. Only it knows where they are.
+pub fn restoring_node(service: &Service) -> Option<roost_cluster::NodeId> {
+    crate::settings::stored(service, &roost_backups::FileSource::about_node()).ok()?
 }

@@ -50,7 +50,7 @@ const CONTENT_FIELDS: [&str; 7] =
 
 /// The filter's settings, stored as a metadata record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Settings {
+pub struct Settings {
     /// The filter's endpoint.
     #[serde(with = "crate::settings::long_text")]
     pub url: String,

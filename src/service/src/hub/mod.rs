@@ -4,6 +4,7 @@
 //! they are many. Ephemeral pushes wait in a [`mailbox`].
 
 pub mod registry;
+pub mod links;
 
 pub(crate) mod follow;
 

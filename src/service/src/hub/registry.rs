@@ -30,6 +30,7 @@ use tokio::sync::watch;
 use self::foreground::Departures;
 pub(crate) use self::untimestamped::UntimestampedSession;
 use super::follow::QueueSubscribers;
+use super::links::Watches;
 use super::notifier::{GREW, Notifier, POLL, REMOVED, REPLACED, STATE_REPLACED, STOPPED};
 use super::waves::{MIN_SIMULATED_WAVE, MIN_WAVE, Waves};
 use crate::policies;
@@ -38,7 +39,6 @@ use crate::presence::{Presence, typing};
 use crate::profiles::watch::ProfileWatches;
 use crate::signals::{self, Live};
 use crate::streams::Subscribers;
-use crate::wechat::watches::Watches;
 
 /// Users that [`Hub::queues_grew`] looks up while it holds the lock that apply needs.
 const USERS_PER_LOCK: usize = 1_024;
@@ -96,7 +96,7 @@ pub struct Hub {
     pub(crate) pending_last_seen: PendingLastSeen,
     pub(crate) live: Live,
     pub(crate) profiles: ProfileWatches,
-    pub(crate) wechat_watches: Watches,
+    pub wechat_watches: Watches,
     pub(crate) usage: Arc<crate::usage::Counts>,
 }
 
@@ -182,7 +182,7 @@ impl Hub {
     }
 
     /// Subscribes to changes of the cluster's settings.
-    pub(crate) fn settings_changed(&self) -> watch::Receiver<()> {
+    pub fn settings_changed(&self) -> watch::Receiver<()> {
         self.settings.subscribe()
     }
 

@@ -1,6 +1,6 @@
 //! Messages: sending, editing, recalling and reading them, also in threads.
 
-pub(crate) mod send;
+pub mod send;
 pub(crate) mod edit;
 pub(crate) mod history;
 

@@ -19,7 +19,7 @@ use crate::retention::check_ttl;
 use crate::{Backend, Service, files};
 
 /// Validates a send, and converts it to the store's types.
-pub(crate) fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
+pub fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
     let files = files::parse_refs(&send.files)?;
     if send.streaming && (send.body.text().is_none() || send.system) {
         return Err(bad_request("a `streaming` message is text, and no `system` message"));

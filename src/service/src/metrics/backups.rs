@@ -7,7 +7,7 @@ use super::Gauge64;
 
 /// The gauges.
 #[derive(Debug, Default)]
-pub(crate) struct BackupMetrics {
+pub struct BackupMetrics {
     last_ms: Gauge64,
     scheduled: Gauge64,
     failing: Gauge64,
@@ -42,7 +42,7 @@ impl BackupMetrics {
     }
 
     /// Records how the schedule is doing, if there is one.
-    pub(crate) fn set(&self, health: Option<&BackupHealth>, is_at_risk: bool) {
+    pub fn set(&self, health: Option<&BackupHealth>, is_at_risk: bool) {
         let state = health.map(|health| health.state);
         self.last_ms.set(health.and_then(|health| health.last_ms).unwrap_or(0));
         self.scheduled.set(u64::from(state.is_some_and(|state| state != BackupState::Paused)));

@@ -22,25 +22,25 @@ struct OutcomeLabels {
 
 /// Counts by name and outcome.
 #[derive(Debug, Default)]
-pub(crate) struct Outcomes(Family<OutcomeLabels, Counter>);
+pub struct Outcomes(Family<OutcomeLabels, Counter>);
 
 impl Outcomes {
-    pub(crate) fn add(&self, name: &str, outcome: &'static str, count: usize) {
+    pub fn add(&self, name: &str, outcome: &'static str, count: usize) {
         self.0
             .get_or_create(&OutcomeLabels { name: name.to_owned(), outcome })
             .inc_by(count as u64);
     }
 
-    pub(crate) fn get(&self, name: &str, outcome: &'static str) -> u64 {
+    pub fn get(&self, name: &str, outcome: &'static str) -> u64 {
         self.0.get(&OutcomeLabels { name: name.to_owned(), outcome }).map_or(0, |count| count.get())
     }
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct OutboundMetrics {
-    pub(crate) push: Outcomes,
-    pub(crate) wechat: Outcomes,
-    pub(crate) callbacks: Outcomes,
+pub struct OutboundMetrics {
+    pub push: Outcomes,
+    pub wechat: Outcomes,
+    pub callbacks: Outcomes,
     waiting: Family<NameLabels, Gauge64>,
     /// Whether credentials are rejected: for push senders, and for WeChat bridges.
     rejected: [Family<NameLabels, Gauge64>; 2],
@@ -49,7 +49,7 @@ pub(crate) struct OutboundMetrics {
 
 impl OutboundMetrics {
     /// How many notifications of a sender are unfinished.
-    pub(crate) fn waiting(&self, name: &str) -> Gauge64 {
+    pub fn waiting(&self, name: &str) -> Gauge64 {
         self.waiting.get_or_create(&NameLabels { name: name.to_owned() }).clone()
     }
 

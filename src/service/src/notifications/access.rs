@@ -20,14 +20,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::push::Notice;
+use crate::Service;
 use crate::revocations::Issued;
 use crate::settings::active::{self, Active};
 use crate::settings::change::encode;
 use crate::settings::decode;
-use crate::{Service, sign_in};
+use crate::users::providers::has_account;
 
 /// The field that marks a notice without content.
-pub(crate) const SIGN_IN_REQUIRED: &str = "sign_in_required";
+pub const SIGN_IN_REQUIRED: &str = "sign_in_required";
 /// The other fields of such a notice.
 const ADDRESS_FIELDS: [&str; 6] = ["id", "kind", "user", "device", "token", "service"];
 /// For how long after its sign-in's end a device gets those notices.
@@ -87,14 +88,14 @@ pub(crate) enum Standing {
 
 /// The keys, revocations and time by which registrations are judged.
 #[derive(Debug, Clone)]
-pub(crate) struct Judge {
+pub struct Judge {
     settings: Arc<Active>,
     keys: Vec<KeyHash>,
     now_ms: u64,
 }
 
 impl Judge {
-    pub(crate) fn new(service: &Service) -> Result<Self, ErrorBody> {
+    pub fn new(service: &Service) -> Result<Self, ErrorBody> {
         let settings = active::load(service)?;
         Ok(Self {
             settings,
@@ -138,7 +139,7 @@ impl Judge {
         let at_ms = view.push_token_time(user, device)?.unwrap_or(0);
         let mut ends_ms = None;
         if let Some(provider) = &self.settings.sign_in_provider
-            && sign_in::has_account(view, user)?
+            && has_account(view, user)?
             && view.device(user, device)?.is_some_and(|it| it.kind == DeviceKind::Web)
         {
             ends_ms = Some(at_ms + provider.session_ms);
@@ -169,7 +170,7 @@ impl Judge {
 }
 
 /// Lets a device's registration last as long as its new sign-in. After a failure, its next connection does that.
-pub(crate) async fn renew(service: &Service, token: &Credential, device: &DeviceId) {
+pub async fn renew(service: &Service, token: &Credential, device: &DeviceId) {
     if let Ok(Some(command)) = renewal(service, token, device)
         && let Err(why) = service.propose(command, service.deadline()).await
     {

@@ -102,7 +102,7 @@ impl DeviceBadge {
 }
 
 /// Adds badges to notifications. With `should_persist`, also stores what each device is about to display.
-pub(crate) async fn attach_badges(
+pub async fn attach_badges(
     service: &Service,
     id: &WebhookId,
     notices: Vec<Notice>,
@@ -224,7 +224,7 @@ fn updates(
 
 /// One webhook's schedule of badge checks.
 #[derive(Debug, Default)]
-pub(crate) struct Badges {
+pub struct Badges {
     /// Users by the time of their check, in milliseconds since the Unix epoch.
     waiting: BTreeSet<(u64, UserId)>,
     /// The sweep's cursor, and the time of its next step.
@@ -234,7 +234,7 @@ pub(crate) struct Badges {
 
 impl Badges {
     /// Schedules a check of a user's badges shortly after `at_ms`.
-    pub(crate) fn check_after(&mut self, user: UserId, at_ms: u64) {
+    pub fn check_after(&mut self, user: UserId, at_ms: u64) {
         let slot_ends_ms = at_ms.div_ceil(DEBOUNCE_MS).saturating_mul(DEBOUNCE_MS);
         self.waiting.insert((slot_ends_ms.saturating_add(DEBOUNCE_MS / 2), user));
         if self.waiting.len() > MAX_WAITING {
@@ -243,13 +243,13 @@ impl Badges {
     }
 
     /// Whether no check becomes due within this time.
-    pub(crate) fn can_sleep(&self, service: &Service, time: Duration) -> bool {
+    pub fn can_sleep(&self, service: &Service, time: Duration) -> bool {
         let until_ms = service.cluster.unix_ms() + time.as_millis() as u64;
         self.waiting.first().is_none_or(|(at_ms, _)| *at_ms > until_ms)
     }
 
     /// The next badge updates to send. They stay pending until marked as [sent](Self::sent).
-    pub(crate) async fn due(
+    pub async fn due(
         &self,
         service: &Service,
         id: &WebhookId,
@@ -280,11 +280,7 @@ impl Badges {
     }
 
     /// Records updates that were sent.
-    pub(crate) async fn sent(
-        &mut self,
-        service: &Service,
-        due: DueUpdates,
-    ) -> Result<(), ErrorBody> {
+    pub async fn sent(&mut self, service: &Service, due: DueUpdates) -> Result<(), ErrorBody> {
         record(service, due.badge_records).await?;
         for check in &due.checks {
             self.waiting.remove(check);
@@ -293,11 +289,7 @@ impl Badges {
     }
 
     /// Sweeps the next records, if due. Changes that it finds are debounced like any other.
-    pub(crate) async fn sweep(
-        &mut self,
-        service: &Service,
-        id: &WebhookId,
-    ) -> Result<(), ErrorBody> {
+    pub async fn sweep(&mut self, service: &Service, id: &WebhookId) -> Result<(), ErrorBody> {
         let (started, after) = (Instant::now(), self.sweep_cursor.clone());
         if self.next_sweep.is_some_and(|at| at > started) {
             return Ok(());
@@ -318,8 +310,8 @@ impl Badges {
 }
 
 /// Updates to send, and what to record afterwards.
-pub(crate) struct DueUpdates {
-    pub(crate) events: Vec<Value>,
+pub struct DueUpdates {
+    pub events: Vec<Value>,
     badge_records: BTreeMap<MetadataKey, Option<DeviceBadge>>,
     checks: Vec<(u64, UserId)>,
 }

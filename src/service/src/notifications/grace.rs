@@ -28,7 +28,7 @@ const MAX_DUE: usize = 200;
 
 /// The held notifications of one webhook or push sender.
 #[derive(Debug, Default)]
-pub(crate) struct Grace {
+pub struct Grace {
     /// By user and event, with the time at which each is due, in milliseconds since the Unix epoch.
     held: BTreeMap<(UserId, u64), (u64, Origin)>,
     /// The same by that time.
@@ -36,20 +36,20 @@ pub(crate) struct Grace {
 }
 
 impl Grace {
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.held.is_empty()
     }
 
-    pub(crate) fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.held.len() >= MAX_HELD
     }
 
-    pub(crate) fn held(&self) -> impl Iterator<Item = (&UserId, &Origin)> {
+    pub fn held(&self) -> impl Iterator<Item = (&UserId, &Origin)> {
         self.held.iter().map(|((user, _), (_, origin))| (user, origin))
     }
 
     /// When the next one is due, in milliseconds since the Unix epoch.
-    pub(crate) fn next_due_ms(&self) -> Option<u64> {
+    pub fn next_due_ms(&self) -> Option<u64> {
         self.schedule.first().map(|(due_ms, ..)| *due_ms)
     }
 
@@ -68,7 +68,7 @@ impl Grace {
     }
 
     /// Takes new notifications, and returns those that are to be sent now.
-    pub(crate) async fn admit(
+    pub async fn admit(
         &mut self,
         service: &Service,
         notices: Vec<(Origin, Notice)>,
@@ -107,7 +107,7 @@ impl Grace {
     }
 
     /// Releases some that are due at `now_ms`, and returns those that are still wanted.
-    pub(crate) async fn take_due(
+    pub async fn take_due(
         &mut self,
         service: &Service,
         scanner: Scanner,

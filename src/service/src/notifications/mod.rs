@@ -1,15 +1,14 @@
 //! Push notifications: devices' tokens with their [`access`], members' preferences, each notification's content ([`push`], [`badges`]), its
 //! time ([`scan`], [`grace`]), and its delivery by webhooks ([`notify`]) or the built-in [`senders`].
 
-pub(crate) mod push;
-pub(crate) mod access;
-pub(crate) mod scan;
-pub(crate) mod grace;
+pub mod push;
+pub mod access;
+pub mod scan;
+pub mod grace;
 pub(crate) mod notify;
-pub(crate) mod badges;
+pub mod badges;
 pub(crate) mod backlog;
-pub(crate) mod senders;
-pub(crate) mod admin;
+pub mod senders;
 
 use roost_api::conversations::NotificationsChange;
 use roost_api::users::PushRegistration;

@@ -28,7 +28,7 @@ pub(crate) const KINDS: [&str; 3] = roost_api::webhooks::PUSH_KINDS;
 /// How old a message is before a user with a foreground connection is notified of it.
 pub(crate) const ACK_GRACE: Duration = Duration::from_secs(5);
 /// Time for clients to reconnect after this node starts.
-pub(crate) const RECONNECT_GRACE: Duration = Duration::from_secs(10);
+pub const RECONNECT_GRACE: Duration = Duration::from_secs(10);
 /// Members per scan.
 const MEMBERS_PER_SCAN: usize = 250;
 /// Events per scan for the next one of a large conversation.
@@ -38,24 +38,24 @@ const PREVIEW_CHARS: usize = 120;
 
 /// A device's push registration, stored as a metadata record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PushToken {
+pub struct PushToken {
     /// The token that the push service issued.
     #[serde(with = "crate::settings::long_text")]
     pub token: CompactString,
     /// The service, by the application's own name for it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) service: Option<CompactString>,
+    pub service: Option<CompactString>,
 }
 
 impl PushToken {
-    pub(crate) fn of(request: SetPush) -> Option<Self> {
+    pub fn of(request: SetPush) -> Option<Self> {
         let SetPush { token, service, .. } = request;
         token.filter(|token| !token.is_empty()).map(|token| Self { token, service })
     }
 
     /// The token in a device's record, unless another device registered it later: one of the same user, or under
     /// [`PushTokens::Exclusive`] any.
-    pub(crate) fn read(
+    pub fn read(
         view: &View<'_>,
         policy: PushTokens,
         (user, device): (&UserId, &DeviceId),
@@ -86,7 +86,7 @@ impl PushToken {
 
 /// The content and audience of a webhook's notifications.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Style {
+pub struct Style {
     preview: bool,
     context: bool,
     tokens: PushTokens,
@@ -102,12 +102,7 @@ impl Style {
         Self::showing(preview, context, policies, true)
     }
 
-    pub(crate) fn showing(
-        preview: bool,
-        context: bool,
-        policies: &Policies,
-        has_badges: bool,
-    ) -> Self {
+    pub fn showing(preview: bool, context: bool, policies: &Policies, has_badges: bool) -> Self {
         Self {
             preview,
             context: context || preview,
@@ -124,17 +119,17 @@ impl Style {
 
 /// A notification, still without its badge.
 #[derive(Debug)]
-pub(crate) struct Notice {
-    pub(crate) user: UserId,
-    pub(crate) device: DeviceId,
-    pub(crate) conversation: ConversationId,
+pub struct Notice {
+    pub user: UserId,
+    pub device: DeviceId,
+    pub conversation: ConversationId,
     /// The message's sequence.
     pub(crate) seq: u64,
     /// When the message ends, in milliseconds since the Unix epoch.
-    pub(crate) expires_at_ms: Option<u64>,
+    pub expires_at_ms: Option<u64>,
     /// When the message is [`ACK_GRACE`] old, in milliseconds since the Unix epoch.
     pub(crate) due_ms: u64,
-    pub(crate) event: Value,
+    pub event: Value,
 }
 
 /// The result of one scan.

@@ -18,13 +18,13 @@ const PAGE_SCANS: usize = 25;
 
 /// A resume position: a feed event, and the last notified member of its conversation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct ScanPosition {
-    pub(crate) seq: u64,
+pub struct ScanPosition {
+    pub seq: u64,
     pub(crate) after: Option<UserId>,
 }
 
 impl ScanPosition {
-    pub(crate) fn at(seq: u64) -> Self {
+    pub fn at(seq: u64) -> Self {
         Self { seq, after: None }
     }
 
@@ -36,32 +36,32 @@ impl ScanPosition {
 
 /// Where the feed was read to find a notification. Large conversations are read apart, so that they delay no others.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Origin {
-    pub(crate) position: ScanPosition,
-    pub(crate) is_large: bool,
+pub struct Origin {
+    pub position: ScanPosition,
+    pub is_large: bool,
 }
 
 /// The result of one read.
 #[derive(Debug)]
-pub(crate) struct Scanned {
-    pub(crate) notices: Vec<(Origin, Notice)>,
+pub struct Scanned {
+    pub notices: Vec<(Origin, Notice)>,
     /// Users whose unread count may be lower, and from when on, in milliseconds since the Unix epoch.
-    pub(crate) badge_checks: Vec<(UserId, u64)>,
+    pub badge_checks: Vec<(UserId, u64)>,
     /// The events of large conversations that were passed over.
-    pub(crate) skipped: Vec<u64>,
+    pub skipped: Vec<u64>,
     /// Where to resume.
-    pub(crate) next: ScanPosition,
+    pub next: ScanPosition,
 }
 
 /// The context for store reads.
 #[derive(Clone)]
-pub(crate) struct Scanner {
-    pub(crate) source: Source,
-    pub(crate) style: Style,
-    pub(crate) judge: Judge,
+pub struct Scanner {
+    pub source: Source,
+    pub style: Style,
+    pub judge: Judge,
     /// Only the devices that use this push sender, or else all.
-    pub(crate) sender: Option<String>,
-    pub(crate) now_ms: u64,
+    pub sender: Option<String>,
+    pub now_ms: u64,
 }
 
 impl Scanner {
@@ -75,30 +75,20 @@ impl Scanner {
     }
 
     /// A user's notifications of an event, as far as they are still wanted.
-    pub(crate) fn reread(
-        &self,
-        view: &View<'_>,
-        seq: u64,
-        user: &UserId,
-    ) -> Result<Vec<Notice>, Fault> {
+    pub fn reread(&self, view: &View<'_>, seq: u64, user: &UserId) -> Result<Vec<Notice>, Fault> {
         let found = push::notices_for_user(view, &self.source, seq, user, self.style, self.now_ms)?;
         self.admitted(view, found)
     }
 
     /// Scans some events of small conversations.
-    pub(crate) fn small(&self, view: &View<'_>, from: ScanPosition) -> Result<Scanned, Fault> {
+    pub fn small(&self, view: &View<'_>, from: ScanPosition) -> Result<Scanned, Fault> {
         // The feed may have been trimmed while the receiver was paused.
         let bounds = view.queue_bounds(&UserId::feed())?;
         self.scan(view, from.max(ScanPosition::at(bounds.head)), bounds.tail, false)
     }
 
     /// Scans some events of large conversations, up to `last`.
-    pub(crate) fn large(
-        &self,
-        view: &View<'_>,
-        from: ScanPosition,
-        last: u64,
-    ) -> Result<Scanned, Fault> {
+    pub fn large(&self, view: &View<'_>, from: ScanPosition, last: u64) -> Result<Scanned, Fault> {
         self.scan(view, from, last, true)
     }
 

@@ -6,16 +6,11 @@ use roost_api::usage::UserLimits;
 use roost_cluster::{Committed, SubmitError};
 use roost_config::auth::Rights;
 use roost_protocol::ErrorBody;
-use roost_storage::Fault;
 use roost_storage::command::{Command, Reply};
-use roost_storage::conversations::ConversationKind;
 use roost_storage::messages::Target;
 use roost_storage::model::UserId;
-use roost_storage::relations::Contact;
-use roost_storage::store::View;
 use tokio::time::Instant;
 
-use super::Policies;
 use super::limits::with_own;
 use super::prices::{protects, reach, stored_bytes};
 use super::rates::{Allowance, Allowances, Demand};

@@ -4,7 +4,7 @@
 
 pub(crate) mod stored;
 mod blocks;
-pub(crate) mod rates;
+pub mod rates;
 pub(crate) mod limits;
 mod prices;
 pub(crate) mod metering;
@@ -27,7 +27,6 @@ use crate::Service;
 use crate::conversations::change::details;
 use crate::convert::{conversation_id, user_id, user_ids};
 use crate::errors::{error, submit_error};
-use crate::notifications::senders::check_registration;
 
 pub(crate) use roost_api::policies::{PolicySet as Policies, PushTokens, Recipients, Whom};
 
@@ -181,7 +180,9 @@ impl Policy<'_> {
                 let why = service.reads.view(move |view| view.why_not_write(&user, &id, now_ms));
                 why.await?.map_or(Ok(preconditions), |why| Err(submit_error(&why.into())))
             }
-            Self::PushToken(request) => check_registration(service, request).map(|()| Vec::new()),
+            Self::PushToken(request) => {
+                service.features()?.check_push_token(request).map(|()| Vec::new())
+            }
             Self::Direct(_) => Ok(Vec::new()),
         }
     }

@@ -32,7 +32,7 @@ const EVICT_ABOVE_USERS: usize = 1_024;
 
 /// What a rate counts. The first two are the `budget` column of the table of operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Allowance {
+pub enum Allowance {
     Changes,
     ReadMarks,
     ConnectionChanges,
@@ -204,7 +204,7 @@ impl Allowances {
 
 /// The rate limiters of this node's users.
 #[derive(Debug, Default)]
-pub(crate) struct RateLimiters(Mutex<HashMap<UserId, Allowances>>);
+pub struct RateLimiters(Mutex<HashMap<UserId, Allowances>>);
 
 impl RateLimiters {
     /// Takes all of these demands, or none.
@@ -251,7 +251,7 @@ impl RateLimiters {
     }
 
     /// Takes one of an allowance that no policy changes.
-    pub(crate) fn take_fixed(&self, user: &UserId, allowance: Allowance) -> Result<(), ErrorBody> {
+    pub fn take_fixed(&self, user: &UserId, allowance: Allowance) -> Result<(), ErrorBody> {
         let owners = (user, &mut Allowances::default());
         self.take(owners, &UserLimits::default(), &[allowance.times(1)], Instant::now())
     }

@@ -1,6 +1,6 @@
 //! User profiles.
 
-pub(crate) mod stored;
+pub mod stored;
 pub(crate) mod watch;
 
 use std::collections::BTreeMap;

@@ -29,7 +29,7 @@ pub(crate) fn encode_profile(profile: &Profile) -> Bytes {
 }
 
 /// Reads a profile in either form.
-pub(crate) fn decode_profile(record: &[u8]) -> Option<Profile> {
+pub fn decode_profile(record: &[u8]) -> Option<Profile> {
     let text = std::str::from_utf8(record).ok()?;
     text.strip_prefix(PACKED).map_or_else(|| serde_json::from_str(text).ok(), unpack)
 }

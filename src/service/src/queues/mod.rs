@@ -170,7 +170,7 @@ impl Reads {
     }
 
     /// Where a user's queue begins and ends.
-    pub(crate) fn queue_bounds(&self, user: &UserId) -> Result<QueueBounds, ErrorBody> {
+    pub fn queue_bounds(&self, user: &UserId) -> Result<QueueBounds, ErrorBody> {
         self.read_inline(|view| view.queue_bounds(user))
     }
 

@@ -61,7 +61,7 @@ impl Reads {
     }
 
     /// Waits until this node applied `index`.
-    pub(crate) async fn wait(&self, index: u64, deadline: Instant) -> Result<(), ErrorBody> {
+    pub async fn wait(&self, index: u64, deadline: Instant) -> Result<(), ErrorBody> {
         if self.cluster.applied() >= index || planted::is(Bug::AppliedIgnored) {
             return Ok(());
         }
@@ -69,7 +69,7 @@ impl Reads {
     }
 
     /// A user's device, if it is known.
-    pub(crate) fn device(
+    pub fn device(
         &self,
         user: &UserId,
         device: &DeviceId,
@@ -101,7 +101,7 @@ impl Reads {
     }
 
     /// Reads a few records inline.
-    pub(crate) fn read_inline<T>(
+    pub fn read_inline<T>(
         &self,
         read: impl FnOnce(&View<'_>) -> Result<T, Fault>,
     ) -> Result<T, ErrorBody> {
@@ -179,7 +179,7 @@ pub(crate) fn shown_ms(view: &View<'_>, clock_ms: u64) -> u64 {
 }
 
 /// A request's `limit`.
-pub(crate) fn page_limit(limit: Option<u32>) -> Result<usize, ErrorBody> {
+pub fn page_limit(limit: Option<u32>) -> Result<usize, ErrorBody> {
     match limit.map(|limit| limit as usize) {
         None => Ok(DEFAULT_PAGE),
         Some(limit) if (1..=MAX_PAGE).contains(&limit) => Ok(limit),

@@ -13,7 +13,7 @@ use crate::Service;
 
 impl Service {
     /// A command's cost against its sender's share.
-    pub(crate) fn cost(&self, command: &Command) -> usize {
+    pub fn cost(&self, command: &Command) -> usize {
         shares::cost(command.encoded_len(), self.cluster.fan_out(command))
     }
 
@@ -32,7 +32,7 @@ impl Service {
     }
 
     /// How long an HTTP request may wait for its share. Its command's [deadline](Self::deadline) starts afterwards.
-    pub(crate) fn share_deadline(&self) -> Instant {
+    pub fn share_deadline(&self) -> Instant {
         Instant::now() + self.options.request_timeout / 2
     }
 

@@ -20,7 +20,7 @@ use crate::requests::caller::{Caller, Origin};
 use crate::{Backend, Service, traces};
 
 /// An idempotency key that no other request has.
-pub(crate) fn unique_key() -> CompactString {
+pub fn unique_key() -> CompactString {
     format!("http-{:016x}", rand::random::<u64>()).into()
 }
 

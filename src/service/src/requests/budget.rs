@@ -33,11 +33,11 @@ const COMMAND_BYTES: usize = 256;
 
 /// Limits a node's commands in flight.
 #[derive(Debug)]
-pub(crate) struct Budget {
+pub struct Budget {
     max_commands: usize,
     max_bytes: usize,
     state: Mutex<State>,
-    pub(crate) shares: Arc<Shares>,
+    pub shares: Arc<Shares>,
 }
 
 #[derive(Debug, Default)]

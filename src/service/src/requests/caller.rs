@@ -12,7 +12,7 @@ use crate::filter::Author;
 
 /// The interface that a write came by.
 #[derive(Debug, Clone)]
-pub(crate) enum Caller {
+pub enum Caller {
     /// A user's device, over WebSocket or QUIC.
     Device(Arc<DeviceSession>),
     /// The application's backend, over HTTP. Unless it is privileged, it has only the rights of the user that it names.

@@ -11,7 +11,7 @@ pub mod table;
 pub mod access;
 mod conceal;
 pub(crate) mod budget;
-pub(crate) mod shares;
+pub mod shares;
 mod admission;
 pub mod submit;
 pub mod backend;

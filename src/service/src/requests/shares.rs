@@ -46,7 +46,7 @@ pub(crate) fn cost(bytes: usize, references: usize) -> usize {
 
 /// The owner of a share.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) enum Sender {
+pub enum Sender {
     /// A user's devices.
     User(UserId),
     /// Writes over HTTP in one user's name.
@@ -123,7 +123,7 @@ impl Requester {
 
 /// The in-flight cost of each sender on a node.
 #[derive(Debug)]
-pub(crate) struct Shares(Mutex<State>);
+pub struct Shares(Mutex<State>);
 
 #[derive(Debug)]
 struct State {
@@ -165,7 +165,7 @@ struct Account {
 
 /// A command's part of its sender's share, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Charge {
+pub struct Charge {
     shares: Arc<Shares>,
     sender: Sender,
     cost: usize,
@@ -210,7 +210,7 @@ impl Shares {
     }
 
     /// Like [`Self::enter`], with a deadline.
-    pub(crate) async fn wait(
+    pub async fn wait(
         self: &Arc<Self>,
         sender: Sender,
         cost: usize,

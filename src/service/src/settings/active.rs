@@ -15,15 +15,15 @@ use tokio::time::Instant;
 use super::stored;
 use crate::errors::submit_error;
 use crate::policies::disk_shares::HeavyUsers;
-use crate::policies::{self, Policies, metering};
+use crate::policies::{self, Policies};
 use crate::revocations::Revocations;
 use crate::{Service, filter, signers};
 
 /// The policies, the filter and the revocations at one version.
 #[derive(Debug, Default)]
-pub(crate) struct Active {
+pub struct Active {
     /// The settings version; `None` before the first read, and under state machine versions without one.
-    pub(crate) version: Option<u64>,
+    pub version: Option<u64>,
     /// The newest log index that was applied when they were read.
     applied: Option<u64>,
     /// The cluster's policies.
@@ -33,15 +33,15 @@ pub(crate) struct Active {
     pub(crate) heavy_users: HeavyUsers,
     /// The message filter, if one is set.
     pub filter: Option<filter::Settings>,
-    pub(crate) revocations: Revocations,
+    pub revocations: Revocations,
     /// The address at which people sign in.
-    pub(crate) sign_in_url: Option<String>,
-    pub(crate) sign_in_provider: Option<crate::sign_in::ProviderTerms>,
+    pub sign_in_url: Option<String>,
+    pub sign_in_provider: Option<crate::users::providers::ProviderTerms>,
 }
 
 /// This node's copy.
 #[derive(Debug, Default)]
-pub(crate) struct Cache {
+pub struct Cache {
     active: RwLock<Arc<Active>>,
     /// Held while the store is read, so that an older read never replaces a newer one.
     loading: Mutex<()>,
@@ -49,13 +49,13 @@ pub(crate) struct Cache {
 
 impl Cache {
     /// The cached settings, which may be stale.
-    pub(crate) fn get(&self) -> Arc<Active> {
+    pub fn get(&self) -> Arc<Active> {
         Arc::clone(&self.active.read())
     }
 }
 
 /// Brings the copy, and the accepted token keys, up to date with this node's store.
-pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
+pub fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     let (cache, store) = (&service.settings, service.cluster.store());
     let cached = cache.get();
     if cached.version.is_some() && cached.version == store.settings_version() {
@@ -75,7 +75,7 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     let filter = stored(service, &filter::Settings::metadata_key())?;
     let filter = filter.map(filter::Settings::with_default_kinds);
     let revocations = stored(service, &Revocations::metadata_key())?.unwrap_or_default();
-    let (sign_in_url, sign_in_provider) = crate::sign_in::cached_part(service)?;
+    let (sign_in_url, sign_in_provider) = crate::users::providers::cached_part(service)?;
     signers::load_keys(service)?;
     if filter != cached.filter {
         service.filter.reset();

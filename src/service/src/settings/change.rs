@@ -22,7 +22,7 @@ pub(crate) type Write = Option<(Command, Condition)>;
 ///
 /// It bypasses the command budget, so that an overloaded node still accepts a new rate limit. A node makes one change at
 /// a time, which also reduces conflicts.
-pub(crate) async fn update<R, E: From<ErrorBody>>(
+pub async fn update<R, E: From<ErrorBody>>(
     service: &Service,
     mut plan: impl FnMut() -> Result<(Write, R), E>,
 ) -> Result<R, E> {
@@ -45,7 +45,7 @@ pub(crate) async fn update<R, E: From<ErrorBody>>(
 
 /// Submits the command of `plan`, which reads this node's state, and waits until this node shows the result. While `apply`
 /// rejects it as `Changed`, it plans again on fresh state, until the deadline.
-pub(crate) async fn compare_and_swap<R, E: From<ErrorBody>, F>(
+pub async fn compare_and_swap<R, E: From<ErrorBody>, F>(
     service: &Service,
     deadline: Instant,
     mut plan: impl FnMut() -> Result<(Option<Command>, R), E>,
@@ -94,7 +94,7 @@ fn is_applied(service: &Service, command: &Command) -> bool {
 }
 
 /// Replaces a metadata record with the result of `change`; `None` means absent.
-pub(crate) async fn change_metadata<R, E: From<ErrorBody>>(
+pub async fn change_metadata<R, E: From<ErrorBody>>(
     service: &Service,
     key: MetadataKey,
     mut change: impl FnMut(Option<&Bytes>) -> Result<(Option<Bytes>, R), E>,
@@ -116,7 +116,7 @@ pub(crate) fn swap(key: &MetadataKey, old: Option<Bytes>, new: Option<Bytes>) ->
 }
 
 /// Changes a setting that is stored as JSON, in place; `None` is no setting.
-pub(crate) async fn change<T: Serialize + DeserializeOwned, R, E: From<ErrorBody>>(
+pub async fn change<T: Serialize + DeserializeOwned, R, E: From<ErrorBody>>(
     service: &Service,
     key: MetadataKey,
     mut change: impl FnMut(&mut Option<T>) -> Result<R, E>,
@@ -130,12 +130,12 @@ pub(crate) async fn change<T: Serialize + DeserializeOwned, R, E: From<ErrorBody
 }
 
 /// A setting as it is stored.
-pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, ErrorBody> {
+pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, ErrorBody> {
     serde_json::to_vec(value).map(Bytes::from).map_err(|why| bad_request(why.to_string()))
 }
 
 /// Replaces a webhook's settings with the result of `change`, which may also move its cursor.
-pub(crate) async fn change_webhook<R, E: From<ErrorBody>>(
+pub async fn change_webhook<R, E: From<ErrorBody>>(
     service: &Service,
     id: &WebhookId,
     mut change: impl FnMut(Option<WebhookSettings>) -> Result<(WebhookSettings, Option<u64>, R), E>,

@@ -12,11 +12,11 @@ use x509_parser::time::ASN1Time;
 
 /// What clients check in a certificate chain, apart from trusting its root.
 #[derive(Debug, Clone)]
-pub(crate) struct Validity {
+pub struct Validity {
     /// Its start, in milliseconds since the Unix epoch.
-    pub(crate) from_ms: u64,
+    pub from_ms: u64,
     /// Its end, in milliseconds since the Unix epoch.
-    pub(crate) until_ms: u64,
+    pub until_ms: u64,
     /// Whether it names IP addresses, for which clients do not ask by name.
     pub(super) names_addresses: bool,
     /// Its DNS names in lower case, and its addresses.
@@ -39,7 +39,7 @@ enum Chain {
 
 impl Validity {
     /// Reads a chain that begins with the server's certificate.
-    pub(crate) fn of(chain: &[CertificateDer<'_>]) -> Result<Self, String> {
+    pub fn of(chain: &[CertificateDer<'_>]) -> Result<Self, String> {
         let (leaf, rest) = chain.split_first().ok_or("the chain is empty")?;
         let (_, leaf) = parse_x509_certificate(leaf)
             .map_err(|why| format!("the certificate cannot be parsed: {why}"))?;
@@ -56,7 +56,7 @@ impl Validity {
     }
 
     /// Why clients would reject it at this time, if they would.
-    pub(crate) fn check(&self, now_ms: u64) -> Result<(), String> {
+    pub fn check(&self, now_ms: u64) -> Result<(), String> {
         if now_ms > self.until_ms {
             return Err(format!("it expired on {}", date(self.until_ms)));
         }
@@ -72,7 +72,7 @@ impl Validity {
     }
 
     /// Whether it is valid for all of these names.
-    pub(crate) fn covers(&self, names: &[String]) -> bool {
+    pub fn covers(&self, names: &[String]) -> bool {
         names.iter().all(|name| self.names.iter().any(|own| matches(own, name)))
     }
 
@@ -162,7 +162,7 @@ fn unix_ms(time: ASN1Time) -> u64 {
 }
 
 /// A time for messages, in UTC.
-pub(crate) fn date(unix_ms: u64) -> String {
+pub fn date(unix_ms: u64) -> String {
     humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(unix_ms)).to_string()
 }
 

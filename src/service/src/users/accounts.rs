@@ -21,8 +21,6 @@ use crate::profiles::stored::decode_profile;
 use crate::reads::shown_ms;
 use crate::reports::report_out;
 use crate::settings::decode;
-use crate::wechat::account::Account;
-use crate::wechat::followers;
 use crate::{Backend, Requester, Service};
 
 /// The lines of an export, in parts. Each part is read once the previous one was taken.
@@ -174,11 +172,12 @@ async fn read(
 /// The user's own line, and its devices.
 async fn user_lines(service: &Service, user: UserId) -> Result<Vec<ExportLine>, ErrorBody> {
     let now = service.cluster.unix_ms();
+    let features = service.features()?;
     let read = service.reads.view(move |view| {
         let profile = view
             .metadata(&MetadataKey::User(user.clone()))?
             .and_then(|record| decode_profile(&record));
-        let (bounds, accounts) = (view.queue_bounds(&user)?, Account::all(view)?);
+        let bounds = view.queue_bounds(&user)?;
         let mut lines = vec![ExportLine::User {
             user: user.clone().into(),
             profile,
@@ -190,18 +189,14 @@ async fn user_lines(service: &Service, user: UserId) -> Result<Vec<ExportLine>, 
             let push = decode::<PushToken>(
                 view.metadata(&MetadataKey::Device(user.clone(), id.clone()))?.as_ref(),
             );
-            let link = view.link(&id)?.filter(|link| link.user.as_ref() == Some(&user));
-            let account = accounts.iter().find(|account| account.openid(&id).is_some());
-            let follower = account
-                .zip(link)
-                .map(|(account, link)| followers::shown(view, account, (&id, &link), now));
+            let follower = features.follower(view, &user, &id, now)?;
             lines.push(ExportLine::Device {
                 id: id.into(),
                 device: device_kind_out(device.kind),
                 cursor: device.cursor,
                 registered_at_ms: device.registered_at_ms,
                 push: push.map(|PushToken { token, service }| PushRegistration { token, service }),
-                follower: follower.transpose()?.flatten(),
+                follower,
             });
         }
         Ok(lines)

@@ -3,3 +3,4 @@
 pub(crate) mod tokens;
 pub(crate) mod access;
 pub mod accounts;
+pub mod providers;

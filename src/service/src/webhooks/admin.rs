@@ -113,7 +113,7 @@ impl Service {
         self.commit_deletion(Command::RemoveWebhook { id }).await
     }
 
-    /// Removes a webhook only if it is of the `wanted` kind when the entry is applied: senders and webhooks share names.
+    /// Removes a webhook only if it is of the selected kind when the entry is applied: senders and webhooks share names.
     pub(crate) async fn remove_webhook_if(
         &self,
         id: WebhookId,

@@ -25,7 +25,7 @@ const MAX_SCANNED: u64 = 2_000;
 
 /// Whose queue is read, and how its events are named.
 #[derive(Debug, Clone)]
-pub(crate) enum Source {
+pub enum Source {
     /// The cluster's event feed.
     Feed(FeedStatus),
     /// A user's queue without its own messages, so that a bot never replies to itself.

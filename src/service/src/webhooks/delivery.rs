@@ -46,7 +46,7 @@ const CALLS_TO_GROW: u32 = 32;
 /// Poll interval for webhooks and leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The same for a webhook or a push sender on an idle node, which continues its sweep of badges.
-pub(crate) const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+pub const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 /// Retry delay for submitting a bot's replies.
 const REPLY_RETRY_DELAY: Duration = Duration::from_millis(100);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5 * 60));
@@ -423,7 +423,7 @@ async fn pause(service: &Service, id: &WebhookId, hook: Webhook) {
 
 /// How many events a webhook has not been called with yet, with those of its [`backlog`]; `None` while a snapshot is
 /// installed.
-pub(crate) fn lag(store: &Store, id: &WebhookId, hook: &Webhook) -> Option<u64> {
+pub fn lag(store: &Store, id: &WebhookId, hook: &Webhook) -> Option<u64> {
     let lag = store.try_view(|view| {
         let tail = view.queue_bounds(&hook.settings.queue())?.tail;
         let waiting = if notify::wants_only_notifications(&hook.settings) {

@@ -1,10 +1,10 @@
 //! Events for backends: pages of the [feed](roost_storage::feed), and its [`delivery`] to webhooks. The built-in push
 //! [senders](crate::notifications::senders) read it too.
 
-pub(crate) mod batch;
+pub mod batch;
 pub(crate) mod receiver;
 pub(crate) mod call;
-pub(crate) mod delivery;
+pub mod delivery;
 pub mod feed;
 pub(crate) mod admin;
 

@@ -101,6 +101,30 @@ fn sources_name_only_what_stands_to_their_left() {
     assert!(breaches.is_empty(), "{}", breaches.join("\n"));
 }
 
+/// The crates above the service's core.
+pub(crate) const ABOVE_THE_CORE: [&str; 5] =
+    ["src/wechat/", "src/push/", "src/schedule/", "src/sign-in/", "src/acme/"];
+
+#[test]
+fn each_crate_above_the_core_names_it_in_one_file_and_the_edge_does_not_reach_the_cluster() {
+    for file in rust_files() {
+        let code = code_only(&file.text);
+        if ABOVE_THE_CORE.iter().any(|it| file.path.starts_with(it)) {
+            assert_eq!(
+                names_crate(&code, "roost_service"),
+                file.path.ends_with("/needs.rs"),
+                "{}",
+                file.path
+            );
+        }
+        assert!(
+            !(file.path.starts_with("src/edge/") && code.contains(".cluster()")),
+            "{}",
+            file.path
+        );
+    }
+}
+
 #[test]
 fn every_package_of_the_workspace_has_its_rule() {
     let manifest = fs::read_to_string(root().join("Cargo.toml")).expect("the root has a manifest");

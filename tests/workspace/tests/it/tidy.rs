@@ -78,9 +78,9 @@ fn what_cargo_run_hands_on_looks_like_no_setting() {
 fn the_service_and_the_edge_read_the_clusters_time() {
     let exempt = [
         "src/edge/src/session/spans.rs",
-        "src/service/src/notifications/senders/apns.rs",
-        "src/service/src/notifications/senders/fcm.rs",
-        "src/service/src/notifications/senders/web.rs",
+        "src/push/src/apns.rs",
+        "src/push/src/fcm.rs",
+        "src/push/src/web.rs",
         "src/service/src/tls.rs",
         "src/service/src/warnings.rs",
         "src/service/src/webhooks/call.rs",
@@ -88,7 +88,10 @@ fn the_service_and_the_edge_read_the_clusters_time() {
     let mut found: Vec<String> = Vec::new();
     for file in rust_files() {
         let code = code_only(&file.text).replace(".unix_ms()", "");
-        let serves = ["src/service/", "src/edge/"].iter().any(|it| file.path.starts_with(it));
+        let serves = ["src/service/", "src/edge/"]
+            .iter()
+            .chain(&crate::imports::ABOVE_THE_CORE)
+            .any(|it| file.path.starts_with(it));
         if serves && (code.contains("unix_ms()") || code.contains("SystemTime::now")) {
             found.push(file.path);
         }

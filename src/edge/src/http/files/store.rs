@@ -17,7 +17,7 @@ pub(super) fn routes() -> Vec<Route> {
         get(FILE_STORE_CHECK_PATH, "checkFileStore", bind!(check_file_store(&by, query)))
             .summary("Compare a page of the bucket with the cluster's state")
             .ok(200, "What differs"),
-        post(FILE_STORE_REPAIR_PATH, "repairFileStore", bind!(repair_file_store(&by, body)))
+        post(FILE_STORE_REPAIR_PATH, "repairFileStore", bind!(backups.repair_file_store(&by, body)))
             .summary("Put a page of the bucket's lost objects back from backups")
             .ok(200, "What was repaired"),
     ]
