@@ -6,10 +6,9 @@ use std::fs;
 use crate::support::TestNode;
 
 /// Metrics that appear only with peers, webhooks, requests or a certificate.
-const CONDITIONAL_METRICS: [&str; 10] = [
-    "roost_push_credentials_rejected",
+const CONDITIONAL_METRICS: [&str; 9] = [
+    "roost_finding",
     "roost_wechat_callbacks_total",
-    "roost_wechat_credentials_rejected",
     "roost_certificate_expiry_timestamp_seconds",
     "roost_certificate_lifetime_seconds",
     "roost_peer_lag_entries",

@@ -266,7 +266,7 @@ fn one_node_becomes_three_and_five_and_three_again_while_messages_flow() {
         for gone in [3, 4, 5] {
             eventually("it knows that it was removed", || {
                 let status = machines.shell(gone, "roost status").output().unwrap();
-                output_text(&status).contains("it was removed").then_some(())
+                output_text(&status).contains(" was removed: ").then_some(())
             });
             machines.stop(gone);
         }

@@ -116,10 +116,15 @@ def two_moved(site: Site, _: Random) -> Iterator[None]:
     yield
     for node in site.a, site.c:
         node.kill()
-        node.port = free_port()
-        node.address, node.peer = f"{HOST}:{node.port}", f"{HOST}:{free_port()}"
-        node.identity = ["--listen", node.address, "--peer-listen", node.peer]
-        node.authorize(node.admin_token)
+        move(node)
+
+
+def move(node: Node) -> None:
+    """Gives a stopped node new addresses."""
+    node.port = free_port()
+    node.address, node.peer = f"{HOST}:{node.port}", f"{HOST}:{free_port()}"
+    node.identity = ["--listen", node.address, "--peer-listen", node.peer]
+    node.authorize(node.admin_token)
 
 
 def no_space(site: Site, _: Random) -> Iterator[None]:

@@ -41,6 +41,9 @@ def verdict(node: Node) -> Json:
     assert first.startswith(f"verdict: sends {'work' if found['sends'] else 'do not'}"), first
     assert not found["next"] or rest[0] == f"next: {found['next']}", rest
     assert found["sends"] or done.returncode != 0
+    assert found["code"] == "stopped" or not re.search(
+        "recover|replace", str(found["next"]).split(" --")[0]
+    )
     return found
 
 
@@ -142,9 +145,12 @@ class Site:
         while not ((found := verdict(at))["sends"] and (node := self.serving())):
             self.transcript += f"{found['code']}: {found['reason']} -> {found['next']}\n"
             assert time.monotonic() < deadline, self.transcript
-            if found["next"] == "roost status":
+            if found["last_resort"] and not found["sends"]:
+                # Whatever could be started runs already.
+                self.obey(found["last_resort"]["command"])
+            elif found["next"] == "roost status" and found["code"] == "stopped":
                 at = self.nodes[found["node"] - 1]
-            elif not found["sends"]:
+            elif not found["sends"] and "--data" in found["next"]:
                 self.obey(found["next"])
             time.sleep(1)
         return node

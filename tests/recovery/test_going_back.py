@@ -52,7 +52,10 @@ def test_recover_takes_newer_backups_and_reuses_no_id(site: Site) -> None:
     unsaved = site.chat(at=site.a)
     site.lose(site.a, site.b)
     site.start()
-    command = await_verdict(site.c, "no_quorum")["next"]
+    found = await_verdict(site.c, "no_quorum")
+    assert (found["next"], found["node"]) == ("roost status", 1)
+    assert [it["code"] for it in found["findings"] if it["severity"] == "degraded"] == []
+    command = found["last_resort"]["command"]
     assert "node replace" not in site.c.run_failing("status")
     assert "no node can join" in site.c.run_failing("node", "replace", "1")
 
@@ -119,16 +122,46 @@ def test_two_moved_nodes_meet_through_the_third(site: Site) -> None:
     until("all is well", lambda: site.b.attempt("status").returncode == 0)
 
 
+def test_a_cluster_that_has_moved_is_told_to_set_its_peers(site: Site) -> None:
+    for node in site.nodes:
+        node.kill()
+        breaks.move(node)
+    site.start()
+    addresses = ",".join(node.address for node in site.nodes)
+
+    def advice() -> str | None:
+        said = site.c.attempt("status", "--addr", addresses).stderr
+        return said if said.count("has moved from") == len(site.nodes) - 1 else None
+
+    said = until("both other nodes are found", advice)
+    assert "--peers" in said
+    assert "roost recover" not in said
+
+
+def test_a_full_disk_has_a_command_for_its_own_machine(site: Site) -> None:
+    site.b.stop()
+    site.b.settings.append("--min-free=900000GiB")
+    site.b.start()
+    command = f"roost check --data {site.b.data}"
+    until("the command", lambda: verdict(site.a)["next"] == command)
+    assert verdict(site.a)["node"] == 2
+    sample = 'roost_finding{code="disk_full",level="outage",node="2",name=""}'
+    until("the leader shows it", lambda: sample.encode() in site.a.api.request_once("GET", "/metrics")[1])
+
+
 def test_a_voter_without_space_is_named_when_sends_depend_on_it(site: Site) -> None:
+    def last_resort() -> str:
+        return str(await_verdict(site.c, "no_space_for_state")["last_resort"]["command"])
+
     strike(site, breaks.no_space)
-    assert await_verdict(site.c, "no_space_for_state")["next"].endswith("node-1 --drop 3")
+    assert last_resort().endswith("node-1 --drop 3")
     # The leader of a new term cannot even commit its first entry.
     term = site.a.status()["term"]
     site.a.kill()
     site.c.kill()
     site.start()
     assert not verdict(site.c)["sends"]
-    assert await_verdict(site.c, "no_space_for_state")["next"].endswith("node-1 --drop 3")
+    assert last_resort().endswith("node-1 --drop 3")
     assert site.a.status()["term"] > term
     assert site.assert_history(site.follow(site.c)) == 0
 
@@ -186,7 +219,7 @@ def test_an_expired_token_stays_expired_until_the_clock_is_accepted(
     node.stop()
     clock.set(-90 * DAY)
     node.start()
-    command = await_verdict(node, "clock_behind")["next"]
+    command = await_verdict(node, "clock_behind")["last_resort"]["command"]
     assert node.api.metric("roost_clock_wrong") == 1
     assert request(node.address, "GET", "/v1/users/ann/queue", token=token)[0] == 401
     assert command.startswith("roost node accept-clock")

@@ -3,7 +3,7 @@
 import { el } from '../shared/dom.js'
 import { chart, MIN_POINTS } from './chart.js'
 import { fileTotals } from './file-totals.js'
-import { findings } from './findings.js'
+import { NO_ANSWER } from './findings.js'
 import { Findings } from './findings-view.js'
 import { rate } from './metrics.js'
 import { NodeTable } from './nodes-view.js'
@@ -33,12 +33,11 @@ export function clusterView({ api, watch }) {
   )
 
   const stop = watch.subscribe((cluster) => {
-    const found = findings(cluster)
-    const { level, sentence } = healthSummary(found, cluster)
+    const { level, sentence } = healthSummary(cluster)
     setText(heading, sentence)
     dot.className = `dot ${level}`
     setText(summary, nodeSummary(cluster))
-    problems.show(found)
+    problems.show(cluster.findings)
     metrics.show(cluster)
     files.show(cluster)
     table.show(cluster)
@@ -48,14 +47,15 @@ export function clusterView({ api, watch }) {
 
 /**
  * The cluster's health in one sentence. The findings below it have the details.
- * @param {import('./findings.js').Finding[]} found the worst first @param {Cluster} cluster
+ * @param {Cluster} cluster
  */
-export function healthSummary(found, { isAvailable, view }) {
-  const problemCount = found.filter((finding) => finding.level !== 'info').length
+export function healthSummary({ sends, findings }) {
+  if (findings[0] === NO_ANSWER) return { level: 'bad', sentence: say('out_of_reach') }
+  if (sends === undefined) return { level: '', sentence: say('asking') }
+  if (!sends) return { level: 'bad', sentence: say('stands_still') }
+  const problemCount = findings.filter((finding) => finding.level !== 'info').length
   if (!problemCount) return { level: 'good', sentence: say('well') }
-  const { level } = found[0]
-  if (!isAvailable)
-    return { level, sentence: say(found[0].kind === 'nobody' || !view ? 'out_of_reach' : 'stands_still') }
+  const { level } = findings[0]
   if (level === 'bad') return { level, sentence: say('urgent') }
   return {
     level,
@@ -64,14 +64,14 @@ export function healthSummary(found, { isAvailable, view }) {
 }
 
 /** @param {Cluster} cluster */
-function nodeSummary({ nodes, up, voters, needed, leader, at, isAvailable }) {
+function nodeSummary({ nodes, up, voters, needed, view, at, isAvailable }) {
   const replicas = nodes.filter((node) => node.replica)
-  const serving = replicas.filter((node) => node.up && !node.readyError)
+  const serving = replicas.filter((node) => (node.up ? !node.readyError : node.reached))
   const spare = up - needed
   const parts = [
     say('of_nodes', { up, all: voters }),
     replicas.length > 0 && say('of_replicas', { up: serving.length, all: replicas.length }),
-    isAvailable && leader && say('leads', { node: leader.id }),
+    isAvailable && view?.leader && say('leads', { node: view.leader }),
     isAvailable && (spare > 0 ? say('spare', { spare }) : say('spare_none')),
     say('as_of', { time: time(at) }),
   ]

@@ -5,25 +5,22 @@ import { isolate } from '/sdk/elements/direction.js'
 import { el } from '../shared/dom.js'
 import { tag } from '../shared/language.js'
 import { copyable } from './parts.js'
-import { count, duration, say, size } from './words.js'
-import { FINDINGS } from './words-findings.js'
+import { say } from './words.js'
+import { wordsFor } from './words-findings.js'
 
-/** @typedef {import('./findings.js').Finding} Finding */
+/** @typedef {import('./findings.js').Card} Finding */
 
 export class Findings {
   node = el('section', { class: 'findings', hidden: true, ariaLabel: say('todo') })
   /**
-   * The rendered findings by kind and subject, so that an update keeps them expanded and in place.
+   * The rendered findings by code and subject, so that an update keeps them expanded and in place.
    * @type {Map<string, { node: HTMLDetailsElement, json: string }>}
    */
   #shown = new Map()
 
   /** @param {Finding[]} found the worst first */
   show(found) {
-    const subjects = found.map(
-      ({ kind, values }) =>
-        `${kind} ${values.code ?? ''} ${values.name ?? ''} ${values.webhook ?? values.node ?? ''}`,
-    )
+    const subjects = found.map(({ code, name, nodes }) => `${code} ${name} ${nodes[0]}`)
     // Number duplicate keys, since one push sender may fail in several ways.
     const keys = subjects.map(
       (subject, index) => `${subject} ${subjects.slice(0, index).filter((it) => it === subject).length}`,
@@ -47,44 +44,43 @@ export class Findings {
   }
 }
 
-const language = () => (tag() === 'en' ? 'en' : 'zh')
-
 /** @param {Finding} finding @param {boolean} open */
-function draw({ kind, level, values }, open) {
-  const { title, means, todo } = FINDINGS[kind][language()]
-  const steps = todo.map((line) => {
-    const text = interpolate(line, values)
-    return text.startsWith('$ ') ? copyable(text.slice(2)) : el('p', {}, ...withCodeSpans(text))
-  })
+function draw({ code, level, nodes, name, reasons, advice, next, last_resort: last }, open) {
+  const words = wordsFor(code, nodes.length > 0)
+  const [title, gist] = tag() === 'en' ? [words.en] : words.zh
+  const heading = title.replace('{node}', nodes.join(', ')).replace('{name}', () => isolate(name ?? ''))
+  /** @param {string} command @param {number} [node] */
+  const step = (command, node) => [
+    node !== undefined && el('p', { class: 'hint' }, say('on_machine', { node })),
+    copyable(command),
+  ]
   return el(
     'details',
     { class: `finding ${level}`, open },
-    el(
-      'summary',
-      {},
-      el('span', { class: `dot ${level === 'info' ? '' : level}` }),
-      el('h2', {}, interpolate(title, values)),
-    ),
+    el('summary', {}, el('span', { class: `dot ${level === 'info' ? '' : level}` }), el('h2', {}, heading)),
     el(
       'div',
       { class: 'means' },
-      el('p', {}, ...withCodeSpans(interpolate(means, values))),
+      ...reasons.map(sentence),
       el('h3', {}, say('todo')),
-      ...steps,
+      gist && el('p', {}, ...withCodeSpans(gist)),
+      advice && sentence(advice),
+      ...(next ? step(next, nodes[0]) : []),
+      last &&
+        el(
+          'details',
+          {},
+          el('summary', {}, say('last_resort')),
+          sentence(last.advice),
+          ...step(last.command, last.node),
+        ),
     ),
   )
 }
 
-/** @param {string} text @param {Finding['values']} values */
-const interpolate = (text, values) =>
-  text.replace(/\{(\w+)\}/g, (_, name) => {
-    // A command is copied, so it gets no invisible characters.
-    const shown = text.startsWith('$ ') ? String : isolate
-    if (name === 'duration') return duration(Number(values.seconds))
-    if (name === 'free') return size(Number(values.free_bytes))
-    const value = values[name]
-    return typeof value === 'number' && name !== 'node' ? count(value) : shown(String(value))
-  })
+/** A node's words, which may quote an outside service. @param {string} text */
+const sentence = (text) =>
+  el('p', { lang: 'en' }, ...withCodeSpans(`${text.charAt(0).toUpperCase()}${text.slice(1)}.`))
 
 /** Renders text between backquotes as code. @param {string} text */
 const withCodeSpans = (text) =>

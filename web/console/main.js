@@ -30,7 +30,6 @@ import { Api, path } from './api.js'
 import { clusterView, healthSummary } from './cluster-view.js'
 import { conversationView } from './conversation-view.js'
 import { filterView } from './filter-view.js'
-import { findings } from './findings.js'
 import { invitationsView } from './invitations-view.js'
 import { copyable, setText } from './parts.js'
 import { policiesView } from './policies-view.js'
@@ -174,7 +173,7 @@ function pageHeader({ api, watch }) {
     el('div', { class: 'end' }, language, signOutButton),
   )
   const stop = watch.subscribe((cluster) => {
-    const health = healthSummary(findings(cluster), cluster)
+    const health = healthSummary(cluster)
     dot.className = `dot ${health.level}`
     setText(sentence, health.sentence)
   })

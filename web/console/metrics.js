@@ -32,9 +32,6 @@ export function toSample(metrics) {
       (sum('roost_requests_total', { operation: 'send', code: 'ok' }) ?? 0) +
       (sum('roost_http_requests_total', overHttp) ?? 0),
     pushed_total: sum('roost_pushed_items_total') ?? 0,
-    overloaded_total: sum('roost_requests_total', { code: 'overloaded' }) ?? 0,
-    slow_total: sum('roost_slow_clients_total') ?? 0,
-    refused_total: sum('roost_refused_connections_total') ?? 0,
     cpu_total: sum('process_cpu_seconds_total') ?? 0,
     written_total: sum('process_written_bytes') ?? 0,
     memory: sum('process_resident_memory_bytes'),
@@ -43,12 +40,11 @@ export function toSample(metrics) {
     files_in_bucket: sum('roost_files_bucket_bytes'),
     files_waiting: sum('roost_files_waiting_bytes'),
     disk_free: sum('roost_disk_bytes', { kind: 'free' }),
-    disk_size: sum('roost_disk_bytes', { kind: 'size' }),
   }
 }
 
 /** @typedef {ReturnType<typeof toSample>} Sample */
-/** @typedef {'sent_total' | 'pushed_total' | 'overloaded_total' | 'slow_total' | 'refused_total' | 'cpu_total' | 'written_total'} Counter */
+/** @typedef {'sent_total' | 'pushed_total' | 'cpu_total' | 'written_total'} Counter */
 
 /**
  * A counter's increase between two samples, allowing for a reset by a restart.

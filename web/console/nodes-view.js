@@ -146,10 +146,10 @@ function nodeRow(id, transferLeadership) {
 }
 
 /** @param {Node} node @param {Cluster} cluster @returns {{ text: string, level: string }} */
-function stateBadge({ id, polled, up, replicating, view, readyError }, { isAvailable, leader }) {
+function stateBadge({ id, polled, up, reached, view, readyError }, { isAvailable, leader }) {
   if (!polled) return { text: '…', level: '' }
   if (!up || !view)
-    return replicating ? { text: say('out_of_sight'), level: '' } : { text: say('away'), level: 'bad' }
+    return reached ? { text: say('out_of_sight'), level: '' } : { text: say('away'), level: 'bad' }
   if (view.removed) return { text: say('removed'), level: 'warn' }
   if (readyError) return { text: isAvailable ? say('catching_up') : say('waits'), level: 'warn' }
   // A partitioned leader claims leadership until it learns of its successor.

@@ -3,9 +3,10 @@
 //   const watch = new ClusterMonitor(api)
 //   const stop = watch.subscribe((cluster) => …)      now and after each round
 //
-// Polling pauses while the page is hidden. Each node is polled directly, since this browser may reach a node that its
-// peers cannot, and vice versa. The results also steer the console's other requests to live nodes.
+// Polling pauses while the page is hidden. Each node is polled directly for its figures, but the nodes decide which of them
+// are up: behind a proxy, this browser reaches only one. The results also steer the console's other requests to live nodes.
 
+import { collect, NO_ANSWER } from './findings.js'
 import { increase, parse, toSample } from './metrics.js'
 
 /**
@@ -13,8 +14,8 @@ import { increase, parse, toSample } from './metrics.js'
  * @typedef {{
  *   version: string, ready: boolean, node: number, role: string, leader: number | null, term: number,
  *   last_log: number | null, applied: number | null, committed: number | null, checkpoint: number | null,
- *   purged: number | null, removed?: string | null, alarm?: string | null, room?: { used: number, most: number } | null, connected_devices: number,
- *   backups?: { state: string, reason: string | null } | null,
+ *   purged: number | null, removed?: string | null, connected_devices: number,
+ *   peers: Record<string, { reached: boolean }>,
  *   warnings?: { code: string, message: string, action: string, unhealthy: boolean, name?: string }[],
  *   latency?: {
  *     expected_ms: number, sync_ms: number | null, avoids_leading: boolean, peers: Record<string, { round_trip_ms: number }>,
@@ -30,11 +31,6 @@ import { increase, parse, toSample } from './metrics.js'
  * }} NodeStatus
  *
  * @typedef {import('./metrics.js').Sample} Sample
- *
- * A node's conclusion about its cluster: `GET /v1/cluster/verdict`.
- * @typedef {{
- *   sends: boolean, code: string, reason: string, advice: string, next: string | null, node: number | null, rank: number[],
- * }} Verdict
  *
  * @typedef {{
  *   id: string, url: string, user: string | null, kinds: string[], paused: string | null, lag: number,
@@ -53,12 +49,11 @@ import { increase, parse, toSample } from './metrics.js'
  * @property {boolean} up whether one of the last two polls succeeded
  * @property {number} [failures] how many polls in a row were not answered
  * @property {number} [unready] how many polls in a row found it not ready
- * @property {boolean} replicating unreachable from this browser, but still replicating from the leader
+ * @property {boolean} reached whether the cluster reaches it, whatever this browser does
  * @property {NodeStatus} [view] its last reported status
  * @property {string} [readyError] its `/readyz` error; empty if it is ready
  * @property {Sample[]} samples of its metrics, the oldest first
  * @property {number} [behind] its lag in log entries; unknown without a leader
- * @property {number} [matched_when_lost] its match index when it stopped answering
  *
  * @typedef {object} Cluster
  * @property {Date} at
@@ -70,7 +65,8 @@ import { increase, parse, toSample } from './metrics.js'
  * @property {number} needed the quorum size
  * @property {number} up how many voters are up
  * @property {boolean} isAvailable whether the cluster accepts writes
- * @property {Verdict} [verdict] the one that `roost status` shows
+ * @property {boolean} [sends] whether sends work; undefined without a verdict
+ * @property {import('./findings.js').Card[]} findings the worst first
  * @property {Webhook[]} [webhooks] undefined until first fetched
  */
 
@@ -78,8 +74,6 @@ const POLL_MS = 2_000
 const TIMEOUT_MS = 1_800
 /** A node that cannot send first waits for an election. */
 const VERDICT_TIMEOUT_MS = 20_000
-/** How often the verdict is fetched while all is well. */
-const VERDICT_INTERVAL_MS = 15_000
 /** The number of samples kept: five minutes. */
 const MAX_SAMPLES = 150
 
@@ -94,10 +88,10 @@ export class ClusterMonitor {
   #rateHistory = []
   /** @type {Webhook[] | undefined} */
   #webhooks
-  /** @type {Verdict | undefined} */
-  #verdict
-  #isJudging = false
-  #judgedAt = -Infinity
+  /** The latest verdict from each origin. @type {Map<string, import('./findings.js').Report>} */
+  #reports = new Map()
+  /** The origins whose verdict is awaited. @type {Set<string>} */
+  #judging = new Set()
   /** @type {Set<(cluster: Cluster) => void>} */
   #listeners = new Set()
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -137,36 +131,30 @@ export class ClusterMonitor {
       [...this.#nodes.values()].map(async (node) => {
         await this.#pollNode(node)
         node.polled = true
+        void this.#fetchVerdict(node)
         // In the first round, publish each response at once instead of waiting for unreachable nodes.
         if (isFirstPoll) this.#publish()
       }),
     )
     this.#webhooks = (await this.#fetchWebhooks()) ?? this.#webhooks
     this.#publish()
-    void this.#judge()
     clearTimeout(this.#timer)
     if (!document.hidden) this.#timer = setTimeout(() => this.#poll(), POLL_MS)
   }
 
-  /** Fetches the verdict beside the polls, since it takes seconds. */
-  async #judge() {
-    if (this.#isJudging) return
-    const nodes = [...this.#nodes.values()]
-    const isWell = nodes.every((node) => node.up && !node.readyError && !isFull(node))
-    const isRecent = performance.now() - this.#judgedAt < VERDICT_INTERVAL_MS
-    if (isWell && isRecent && !this.#verdict?.next) return
-    this.#judgedAt = performance.now()
-    this.#isJudging = true
-    /** @param {Node} node @returns {Promise<Verdict | undefined>} */
-    const ask = (node) =>
-      this.api
-        .at(this.#origin(node), '/v1/cluster/verdict', {
-          timeoutMs: node.up ? VERDICT_TIMEOUT_MS : TIMEOUT_MS,
-        })
-        .catch(() => undefined)
-    const verdicts = await Promise.all(nodes.map(ask))
-    this.#verdict = verdicts.reduce((best, other) => (outranks(other, best) ? other : best), undefined)
-    this.#isJudging = false
+  /** Fetches a verdict beside the polls, since it can take seconds. @param {Node} node */
+  async #fetchVerdict(node) {
+    const origin = this.#origin(node)
+    if (this.#judging.has(origin)) return
+    this.#judging.add(origin)
+    const timeoutMs = node.up ? VERDICT_TIMEOUT_MS : TIMEOUT_MS
+    /** @type {import('./findings.js').Verdict | undefined} */
+    const verdict = await this.api.at(origin, '/v1/cluster/verdict', { timeoutMs }).catch(() => undefined)
+    this.#judging.delete(origin)
+    const warnings = node.up ? node.view?.warnings : []
+    if (verdict) this.#reports.set(origin, { node: verdict.evidence?.node ?? node.id, verdict, warnings })
+    else this.#reports.delete(origin)
+    if (verdict && this.#cluster && this.#cluster.sends === undefined) this.#publish()
   }
 
   /** @param {Node} node */
@@ -202,11 +190,18 @@ export class ClusterMonitor {
         (error) => error.message || error.code,
       ),
     ])
-    // A different node may now be serving this page's address.
     const answers = view?.node === node.id
+    // A proxy may now pass this page's address to another node.
+    const successor = !origin && view && !answers && this.#nodes.get(view.node)
+    if (successor) {
+      this.#originNode = successor.id
+      Object.assign(successor, { view, up: true, failures: 0 })
+    }
     // One slow poll is no outage.
     node.failures = answers ? 0 : (node.failures ?? 0) + 1
+    const wasUp = node.up
     node.up = answers || (node.up && !view && node.failures < 2)
+    if (wasUp && !node.up && !successor) this.#reports.delete(origin)
     if (!view || !answers) return
     node.view = view
     node.unready = readyError ? (node.unready ?? 0) + 1 : 0
@@ -240,7 +235,7 @@ export class ClusterMonitor {
         id,
         polled: false,
         up: false,
-        replicating: false,
+        reached: false,
         samples: [],
         address,
         peer,
@@ -259,7 +254,14 @@ export class ClusterMonitor {
     const view = (leader ?? newest[0])?.view
     if (view) this.#updateMembers(view)
     const nodes = [...this.#nodes.values()].sort((a, b) => a.id - b.id)
-    for (const node of nodes) updateLag(node, leader?.view)
+    for (const node of nodes) {
+      updateLag(node, leader?.view)
+      node.reached = view ? (view.peers[node.id]?.reached ?? true) : false
+    }
+    const origins = new Set(nodes.map((node) => this.#origin(node)))
+    for (const origin of this.#reports.keys()) if (!origins.has(origin)) this.#reports.delete(origin)
+    const { sends, cards } = collect([...this.#reports.values()])
+    const isSilent = sends === undefined && nodes.every((node) => node.polled && !node.up)
     this.#rateHistory = [...this.#rateHistory, totalSendRate(nodes)].slice(-MAX_SAMPLES)
     const voters = nodes.filter((node) => node.voter)
     const needed = Math.floor(voters.length / 2) + 1
@@ -271,9 +273,10 @@ export class ClusterMonitor {
       sendRates: this.#rateHistory,
       voters: voters.length,
       needed,
-      up: voters.filter((node) => node.up || node.replicating || !node.polled).length,
+      up: voters.filter((node) => node.reached || !node.polled).length,
       isAvailable: members.some((node) => node.view?.leader != null && !node.readyError),
-      verdict: this.#verdict,
+      sends,
+      findings: isSilent ? [NO_ANSWER] : cards,
       webhooks: this.#webhooks,
     }
     this.api.isAvailable = this.#cluster.isAvailable || nodes.some((node) => !node.polled)
@@ -282,16 +285,6 @@ export class ClusterMonitor {
     )
     for (const listener of this.#listeners) listener(this.#cluster)
   }
-}
-
-/** @param {Node} node */
-const isFull = ({ view }) => Boolean(view?.room && view.room.used >= view.room.most)
-
-/** @param {Verdict | undefined} one @param {Verdict | undefined} other */
-function outranks(one, other) {
-  if (!one || !other) return Boolean(one)
-  const place = one.rank.findIndex((number, index) => number !== other.rank[index])
-  return place >= 0 && (one.rank[place] ?? 0) > (other.rank[place] ?? -1)
 }
 
 /** @param {Node} node */
@@ -307,9 +300,6 @@ function updateLag(node, leader) {
   const missing = leader && matched !== undefined ? (leader.last_log ?? 0) - matched : undefined
   const unapplied = node.up && node.view ? (node.view.last_log ?? 0) - (node.view.applied ?? 0) : 0
   node.behind = missing === undefined ? undefined : Math.max(0, missing) + Math.max(0, unapplied)
-  if (node.up) node.matched_when_lost = undefined
-  else node.matched_when_lost ??= matched
-  node.replicating = !node.up && matched !== undefined && matched > (node.matched_when_lost ?? matched)
 }
 
 /** The cluster-wide rate of sent messages per second since the previous poll. @param {Node[]} nodes */

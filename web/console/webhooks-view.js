@@ -3,7 +3,6 @@
 
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
-import { withoutCredentials } from './findings.js'
 import { confirmChange, copyable, definitionList, errorNotice, setText, updateDefinitions } from './parts.js'
 import { createWebhook } from './webhook-form.js'
 import { count, time } from './words.js'
@@ -155,3 +154,6 @@ function describe({ paused, lag, calls, last_error: error, next_try_ms: next, dr
   if (next && !paused) details.push([say('next'), time(next)])
   return details
 }
+
+/** A receiver's URL for display. @param {string} url */
+const withoutCredentials = (url) => url.replace(/\/\/[^/?#]*@/, '//***@')

@@ -220,7 +220,7 @@ nightly('an operator sees why a webhook gets nothing, and has it called again', 
 
   const page = await visit(browser, await nodes.link('console'))
   const press = (/** @type {string} */ name) => page.getByRole('button', { name, exact: true }).click()
-  await page.getByRole('heading', { name: 'The webhook shop is failing' }).waitFor()
+  await page.getByRole('heading', { name: /^The webhook .?shop.? is failing/ }).waitFor()
   await page.getByRole('link', { name: 'Webhooks' }).click()
   const shop = page.getByRole('region', { name: 'shop' })
   await shop.getByText('the endpoint returned 500').waitFor()
@@ -241,19 +241,35 @@ nightly('an operator sees why a webhook gets nothing, and has it called again', 
   await page.close()
 })
 
-nightly('the console shows each warning of the nodes once', async () => {
+nightly('the console shows each finding of the nodes once', async () => {
   const page = await visit(browser, await nodes.link('console'))
-  const warnings = [
-    { code: 'of_a_newer_version', message: 'something fails', action: 'Repair it', unhealthy: true },
-  ]
-  await page.route('**/v1/cluster', async (route) => {
+  const finding = { code: 'of_a_newer_version', severity: 'failure', reason: 'it fails', advice: 'Repair it' }
+  await page.route('**/v1/cluster/verdict', async (route) => {
     const response = await route.fetch()
-    await route.fulfill({ response, json: { ...(await response.json()), warnings } })
+    const verdict = await response.json()
+    const findings = [{ ...finding, nodes: [verdict.evidence.node] }]
+    await route.fulfill({ response, json: { ...verdict, findings } })
   })
-  await page.getByRole('heading', { level: 2, name: 'A warning from node 1, 2, 3' }).waitFor()
+  await page.getByRole('heading', { level: 2, name: /^Node \d, \d, \d needs attention/ }).waitFor()
   await page.getByText('Repair it.').waitFor()
   await page.unrouteAll({ behavior: 'ignoreErrors' })
   assert.deepEqual(errorsOf(page), [])
+  await page.close()
+})
+
+test('a console that reaches one node, as behind a proxy, reports the others as up', async () => {
+  const page = await visit(browser, await nodes.link('console'))
+  await page.getByRole('heading', { name: 'The cluster is healthy' }).waitFor()
+  const own = new URL(page.url()).host
+  await page.route(
+    ({ host }) => host !== own,
+    (route) => route.abort(),
+  )
+  await page.reload()
+  await page.getByText('Reached by its peers').nth(1).waitFor()
+  await page.getByRole('heading', { name: 'The cluster is healthy' }).waitFor()
+  await page.getByText(/^3 of 3 nodes · leader: node \d · can lose 1/).waitFor()
+  assert.equal(await page.locator('.finding').count(), 0)
   await page.close()
 })
 
@@ -267,7 +283,7 @@ test('the console shows the nodes, and says what to do when one is killed', asyn
   const advice = page
     .getByRole('group')
     .filter({ has: page.getByRole('heading', { name: 'Node 3 is not responding' }) })
-    .getByText('Restart it. It catches up automatically.')
+    .getByText(/^Start it, or repair the network/)
   await until('the console says so', async () => {
     // `roost dev` restarts the node, so keep killing it until the page shows it as down.
     await fetch(`http://${nodes.addresses[0]}/v1/dev/kill`, {
@@ -275,7 +291,8 @@ test('the console shows the nodes, and says what to do when one is killed', asyn
       headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' },
       body: '{"node": 3}',
     })
-    return advice.isVisible()
+    const issues = page.getByRole('heading', { name: 'Available. One issue needs attention' })
+    return (await advice.isVisible()) && (await issues.isVisible())
   })
   await page.getByRole('heading', { name: 'The cluster is healthy' }).waitFor()
   assert.deepEqual(errorsOf(page), [])

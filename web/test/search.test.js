@@ -101,6 +101,13 @@ test('an operator sees the push senders and the bridges', async () => {
     const response = await route.fetch()
     await route.fulfill({ response, json: { ...(await response.json()), warnings } })
   })
+  await page.route('**/v1/cluster/verdict', async (route) => {
+    const response = await route.fetch()
+    const findings = warnings.map(({ code, name, message, action }) => {
+      return { code, name, severity: 'warning', nodes: [], reason: message, advice: action }
+    })
+    await route.fulfill({ response, json: { ...(await response.json()), findings } })
+  })
   await page.getByRole('region', { name: 'store' }).getByText('failing', { exact: true }).waitFor()
   await page.getByText('the key is wrong. Repair it.').waitFor()
   assert.equal(await horizontalOverflow(page), 0)

@@ -23,6 +23,7 @@ pub mod sign_in;
 pub mod health;
 pub mod cluster;
 pub mod verdict;
+pub mod judge;
 pub mod nodes;
 pub mod authority;
 pub mod backups;

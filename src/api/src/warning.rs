@@ -18,11 +18,22 @@ pub struct Warning {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
+    /// The node that it concerns, if that is not the one that reports it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub node: Option<u64>,
 }
 
 impl Warning {
     /// A warning of the kind `code`.
     pub fn new(code: &str, message: String, action: &str, unhealthy: bool) -> Self {
-        Self { code: code.to_owned(), message, action: action.to_owned(), unhealthy, name: None }
+        Self {
+            code: code.to_owned(),
+            message,
+            action: action.to_owned(),
+            unhealthy,
+            name: None,
+            node: None,
+        }
     }
 }

@@ -185,7 +185,7 @@ impl Edge {
 
     /// Whether sends work in the cluster, according to this node.
     pub fn can_send(&self) -> futures_util::future::BoxFuture<'_, bool> {
-        Box::pin(async { self.context.judge().await.sends })
+        Box::pin(async { self.context.judge().await.is_ok_and(|verdict| verdict.sends) })
     }
 
     /// Reports that the store is corrupt, until it passes a check.

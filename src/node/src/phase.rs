@@ -1,5 +1,6 @@
 //! A node's verdict while Raft does not run, and the one that it leaves behind when it exits on a fault.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::Path;
 
@@ -14,6 +15,8 @@ use roost_service::verdict::{command, is_listening};
 use roost_storage::Fault;
 
 use super::{bootstrap, repair, survivor};
+
+const IF_LOST: &str = "Only if the other nodes are lost, continue with this one and the backups";
 
 /// What a node does while Raft does not run.
 #[derive(Debug, Clone, Copy)]
@@ -52,9 +55,9 @@ impl Phase {
         };
         let mut verdict = if code == "repairing" && running_peer(config).await.is_none() {
             let reason = format!("node {node} needs a peer's state, and no peer responds");
-            let advice = "Start the other nodes. Only if they are lost, continue with this node and the backups";
             Verdict::new(Weight::Phase, "no_quorum", reason)
-                .advise(advice, command("recover", data))
+                .advise("Start the other nodes", command("status", data))
+                .or_at_last(IF_LOST, command("recover", data), node)
         } else {
             let verdict = Verdict::new(Weight::Phase, code, format!("node {node} {does}"));
             verdict.advise(advice, command("status", data))
@@ -64,10 +67,15 @@ impl Phase {
     }
 }
 
-async fn running_peer(config: &NodeConfig) -> Option<u64> {
+fn peers(config: &NodeConfig) -> BTreeMap<u64, String> {
     let mut peers = repair::repair_sources(config, repair::known_peers(&config.data));
     peers.extend(bootstrap::recorded(config));
     peers.remove(&config.node_id);
+    peers
+}
+
+async fn running_peer(config: &NodeConfig) -> Option<u64> {
+    let peers = peers(config);
     let found = join_all(peers.values().map(|address| is_listening(address))).await;
     peers.keys().zip(found).find_map(|(id, is_running)| is_running.then_some(*id))
 }
@@ -98,11 +106,17 @@ pub async fn record_exit(config: &NodeConfig, failure: &anyhow::Error) {
             "Node {peer} was running, and is the better one to continue with. Use `roost recover` here only if it is lost. On its machine, run"
         );
         verdict.advise(advice, "roost status")
-    } else if is_unusable {
+    } else if is_unusable && !peers(config).is_empty() {
         let advice = format!(
-            "If most other nodes run, use `roost node replace {node}` there. Otherwise continue with this node and the backups"
+            "Start the other nodes, and then this one as its service does. If it stops again, use `roost node replace {node}` at another"
         );
-        verdict.advise(advice, command("recover", data))
+        verdict.advise(advice, command("serve", data)).or_at_last(
+            IF_LOST,
+            command("recover", data),
+            node,
+        )
+    } else if is_unusable {
+        verdict.advise("It has no peer, so continue from the backups", command("recover", data))
     } else {
         verdict.advise("Fix that, and start it as its service does", command("serve", data))
     };

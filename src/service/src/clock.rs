@@ -10,7 +10,7 @@ use crate::tls::validity::date;
 use crate::{Admin, Service};
 
 /// The command that accepts the clocks.
-pub(crate) const ACCEPT: &str = "roost node accept-clock";
+const ACCEPT: &str = "roost node accept-clock";
 
 /// How far the cluster's clocks are behind its log, if that is more than clocks differ.
 pub fn behind_ms(cluster: &Cluster) -> Option<u64> {

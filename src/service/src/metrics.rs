@@ -9,6 +9,7 @@ mod files;
 mod jobs;
 mod latency;
 mod outbound_calls;
+mod recent;
 mod search;
 
 use std::path::PathBuf;
@@ -22,6 +23,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
+use roost_api::verdict::Finding;
 use roost_cluster::{ClockTrust, Cluster};
 use roost_protocol::{ErrorCode, RequestKind};
 use roost_storage::model::WebhookId;
@@ -31,6 +33,7 @@ use self::files::FileMetrics;
 use self::jobs::JobMetrics;
 use self::latency::LatencyMetrics;
 use self::outbound_calls::OutboundMetrics;
+use self::recent::RecentCounter;
 use crate::process::ProcessCollector;
 use crate::timed::TimingsHistogram;
 use crate::webhooks::delivery::{self, lag};
@@ -83,6 +86,15 @@ struct PeerLabels {
     peer: u64,
 }
 
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct FindingLabels {
+    code: String,
+    /// Alerts have a `severity` of their own.
+    level: &'static str,
+    node: String,
+    name: String,
+}
+
 /// The edge's counters and gauges.
 #[derive(Debug)]
 pub struct Metrics {
@@ -102,9 +114,12 @@ pub struct Metrics {
     /// Items that were pushed.
     pub pushed_items: Counter,
     /// Connections that were closed because the client did not read.
-    pub slow_clients: Counter,
+    pub slow_clients: RecentCounter,
     /// Connections that were refused because there were too many.
-    pub refused: Counter,
+    pub refused: RecentCounter,
+    /// Requests that were refused as `overloaded`.
+    pub(crate) overloaded: RecentCounter,
+    findings: Family<FindingLabels, Gauge64>,
     devices: Gauge64,
     stored: Family<KindLabels, Gauge64>,
     records_read: Counter,
@@ -156,8 +171,10 @@ impl Metrics {
             filtered: Family::default(),
             filter_seconds: Histogram::new(exponential_buckets(0.001, 2.0, 14)),
             pushed_items: Counter::default(),
-            slow_clients: Counter::default(),
-            refused: Counter::default(),
+            slow_clients: RecentCounter::default(),
+            refused: RecentCounter::default(),
+            overloaded: RecentCounter::default(),
+            findings: Family::default(),
             devices: Gauge64::default(),
             stored: Family::default(),
             records_read: Counter::default(),
@@ -226,12 +243,17 @@ impl Metrics {
         r.register(
             "slow_clients",
             "Connections closed because the client read too slowly",
-            self.slow_clients.clone(),
+            self.slow_clients.total.clone(),
         );
         r.register(
             "refused_connections",
             "Connections refused because a connection limit was reached",
-            self.refused.clone(),
+            self.refused.total.clone(),
+        );
+        r.register(
+            "finding",
+            "1 for each finding of this node, by its code, its severity as level, and the node and name that it concerns",
+            self.findings.clone(),
         );
         r.register("devices", "Devices connected to this node", self.devices.clone());
         r.register("stored", "Records in the store, by kind", self.stored.clone());
@@ -334,6 +356,9 @@ impl Metrics {
             self.succeeded[operation.index()].inc();
             return;
         }
+        if error == Some(ErrorCode::Overloaded) {
+            self.overloaded.inc();
+        }
         let operation = operation.map_or("unknown", RequestKind::as_str);
         let code = error.map_or("ok", ErrorCode::as_str);
         self.requests.get_or_create(&RequestLabels { operation, code }).inc();
@@ -371,6 +396,20 @@ impl Metrics {
         self.files.refresh(cluster.file_status(), transfers);
         if let Some(Ok(bucket)) = cluster.store().try_view(|view| view.bucket()) {
             self.files.refresh_bucket(&bucket);
+        }
+    }
+
+    /// Replaces the findings.
+    pub(crate) fn show(&self, findings: &[Finding]) {
+        self.findings.clear();
+        for Finding { code, severity, nodes, name, .. } in findings {
+            let labels = FindingLabels {
+                code: code.clone(),
+                level: severity.as_str(),
+                node: nodes.first().map(u64::to_string).unwrap_or_default(),
+                name: name.clone().unwrap_or_default(),
+            };
+            self.findings.get_or_create(&labels).set(1);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Operator warnings in `GET /v1/cluster`. `roost status` and the console show them verbatim.
+//! Operator warnings in `GET /v1/cluster`: what this node's parts report to the [health model](roost_api::judge).
 
 use std::time::Duration;
 
@@ -10,8 +10,9 @@ use roost_cluster::snapshot::{Progress, Recipient};
 use super::Service;
 use crate::tls::Certificates;
 use crate::tls::validity::date;
+use crate::webhooks::delivery;
 
-/// How long before its expiry a certificate gets a warning, as in `monitoring/alerts.yml`.
+/// How long before its expiry a certificate gets a warning.
 const EXPIRY_NOTICE_MS: u64 = 14 * 86_400_000;
 
 /// The same for the certificates with which nodes trust each other.
@@ -76,10 +77,12 @@ pub fn all(service: &Service) -> Vec<Warning> {
         Warning::new(
             "store_corrupt",
             message,
-            "Run roost check, and replace this node if another one passes",
+            "Check each node. Once one passes, the others repair themselves from it",
             true,
         )
     }));
+    all.extend(pressure(service));
+    all.extend(paused_webhooks(service));
     all.extend(crate::jobs::warnings(service));
     all.extend(crate::outbound::warnings(service));
     all.extend(crate::search::warning(service));
@@ -98,14 +101,50 @@ pub fn all(service: &Service) -> Vec<Warning> {
     all
 }
 
+/// What clients have lately been refused or disconnected for.
+fn pressure(service: &Service) -> impl Iterator<Item = Warning> {
+    let metrics = &service.metrics;
+    let kinds = [
+        (
+            &metrics.overloaded,
+            "overloaded",
+            "it refuses requests that exceed the cluster's capacity",
+            "Clients retry by themselves. If it recurs, compare the nodes' disks and CPUs",
+        ),
+        (
+            &metrics.refused,
+            "connections_refused",
+            "it refuses connections, because it has reached a limit",
+            "Raise its open file limit, or limit the clients at your proxy",
+        ),
+        (
+            &metrics.slow_clients,
+            "slow_clients",
+            "it disconnects clients that do not read in time",
+            "A few are harmless, since they reconnect and resume",
+        ),
+    ];
+    let recent = kinds.into_iter().filter(|(counter, ..)| counter.is_recent());
+    recent.map(|(_, code, message, action)| Warning::new(code, message.to_owned(), action, false))
+}
+
+fn paused_webhooks(service: &Service) -> impl Iterator<Item = Warning> {
+    delivery::all(service.cluster.store()).into_iter().filter_map(|(id, hook)| {
+        let name = id.as_str().to_owned();
+        let message = format!("the webhook `{name}` is paused: {}", hook.settings.paused?);
+        let action = "Resume it once its receiver is ready, or remove it";
+        Some(Warning { name: Some(name), ..Warning::new("webhook_paused", message, action, false) })
+    })
+}
+
 /// The sender reports a transfer, since a node under repair does not answer.
 fn transfer(&Progress { to, sent, total, began: started, used, .. }: &Progress) -> Option<Warning> {
     const IDLE_THRESHOLD: Duration = Duration::from_secs(15);
-    let (code, to) = match to {
-        Recipient::Node(node) => ("state_transfer", format!("node {node}")),
+    let (code, node, to) = match to {
+        Recipient::Node(node) => ("state_transfer", Some(node), format!("node {node}")),
         // A finished transfer is only kept in case its last bytes were lost.
         _ if sent >= total => return None,
-        _ => ("backup_transfer", "a backup".to_owned()),
+        _ => ("backup_transfer", None, "a backup".to_owned()),
     };
     let seconds = |time: u64| humantime::format_duration(Duration::from_secs(time));
     let left = u128::from(total.saturating_sub(sent)) * (used - started).as_millis()
@@ -119,12 +158,8 @@ fn transfer(&Progress { to, sent, total, began: started, used, .. }: &Progress) 
     let (percent, sent, total) = (sent * 100 / total.max(1), sent >> 20, total >> 20);
     let message =
         format!("sending its state to {to}: {sent} of about {total} MiB ({percent} %), {estimate}");
-    Some(Warning::new(
-        code,
-        message,
-        "Wait: it resumes after an interruption, unless the sender restarts",
-        false,
-    ))
+    let action = "Wait: it resumes after an interruption, unless the sender restarts";
+    Some(Warning { node, ..Warning::new(code, message, action, false) })
 }
 
 fn cluster_certificates(service: &Service) -> Option<Warning> {

@@ -4,19 +4,16 @@ mod bundle;
 mod latency;
 pub(crate) mod verdict;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
-use roost_api::Warning;
 use roost_api::backups::{BackupHealth, BackupState};
-use roost_api::cluster::ClockTrust;
-use roost_cluster::DiskSpace;
+use roost_api::verdict::Severity;
 use tokio::time::{Instant, sleep};
 
 use super::exit::{Cause, Failure};
-use super::output::{aligned, name, note, pretty_json, say};
+use super::output::{aligned, name, note, one_line, pretty_json, say};
 use super::survey::{Answer, NodeStatus};
 use super::target::Target;
 use super::watch;
@@ -76,31 +73,28 @@ impl Status {
             answers => answers?,
         };
         let until = Instant::now() + RECONNECT_GRACE;
-        while broken_links(&answers).next().is_some() && Instant::now() < until {
+        while has_broken_link(&answers) && Instant::now() < until {
             sleep(RETRY_INTERVAL).await;
             answers = self.target.survey().await?;
         }
-        let (found_problems, judged) =
-            (problems(&answers), verdict::find(&self.target, &answers).await);
-        verdict::print(&judged);
+        let judged = verdict::find(&self.target, &answers).await;
+        let others = verdict::print(&judged);
         if self.json {
             let entries = answers.iter().map(|answer| Entry { answer, verdict: &judged });
             pretty_json(&entries.collect::<Vec<_>>())?;
         } else {
             print_tables(&answers);
         }
-        found_problems.iter().for_each(|trouble| note!("{trouble}"));
-        let notices = notices(&answers);
-        notices.iter().for_each(|notice| note!("warning: {notice}"));
+        print_errors(&answers);
+        verdict::print_findings(others);
         if let Some(path) = &self.bundle {
             bundle::write(path, &self.target, &answers, &judged).await?;
             note!("wrote the support bundle {}", path.display());
             return Ok(());
         }
-        match verdict(
-            &answers,
-            found_problems.len() + unhealthy(&answers) + usize::from(!judged.sends),
-        ) {
+        let is_unhealthy =
+            judged.findings.iter().flatten().any(|it| it.severity >= Severity::Failure);
+        match failure(&answers, is_unhealthy) {
             Some(failure) => Err(failure.into()),
             None => Ok(()),
         }
@@ -115,7 +109,16 @@ struct Entry<'a> {
     verdict: &'a roost_api::verdict::Verdict,
 }
 
-pub(crate) fn verdict(answers: &[Answer], problems: usize) -> Option<Failure> {
+/// Prints why addresses gave no status.
+pub(crate) fn print_errors(answers: &[Answer]) {
+    for Answer { address, error, refuses, .. } in answers {
+        let what = if *refuses { "refuses the token" } else { "does not answer" };
+        error.iter().for_each(|why| note!("{address} {what}: {why}"));
+    }
+}
+
+/// Why the command fails, if it does.
+pub(crate) fn failure(answers: &[Answer], is_unhealthy: bool) -> Option<Failure> {
     let (cause, message) = if answers.iter().all(|answer| answer.refuses) {
         (
             Cause::Unauthorized,
@@ -125,7 +128,7 @@ pub(crate) fn verdict(answers: &[Answer], problems: usize) -> Option<Failure> {
         let hint = "is one running? (start one with `roost serve` or `roost dev`, or specify it with \
              --addr or --data)";
         (Cause::Unreachable, format!("no node answers; {hint}"))
-    } else if problems > 0 {
+    } else if is_unhealthy {
         (Cause::Unhealthy, "this cluster needs attention: see above".to_owned())
     } else {
         return None;
@@ -188,10 +191,9 @@ fn print_tables(answers: &[Answer]) {
             BackupState::Ok => "ok".to_owned(),
             BackupState::Pending if reason.is_some() => "copying files".to_owned(),
             BackupState::Pending => "waiting for the first one at this destination".to_owned(),
-            BackupState::Paused => format!(
-                "paused ({})",
-                super::output::one_line(reason.as_deref().unwrap_or_default())
-            ),
+            BackupState::Paused => {
+                format!("paused ({})", one_line(reason.as_deref().unwrap_or_default()))
+            }
             BackupState::Failing => "failing".to_owned(),
         };
         let last = last_ms.map_or_else(|| "never".to_owned(), super::output::time);
@@ -217,216 +219,24 @@ pub(crate) fn statuses(answers: &[Answer]) -> impl Iterator<Item = &NodeStatus> 
     answers.iter().filter_map(|answer| answer.status.as_ref())
 }
 
-/// A problem that needs an operator, and its remedy.
-#[derive(Debug)]
-pub(crate) struct Problem {
-    pub(crate) what: String,
-    pub(crate) remedy: String,
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}. {}", self.what, self.remedy)
-    }
-}
-
-fn problem(what: impl Into<String>, fix: impl Into<String>) -> Problem {
-    Problem { what: what.into(), remedy: fix.into() }
-}
-
-/// The nodes that cannot reach a peer that answers here, each with that peer.
-fn broken_links(answers: &[Answer]) -> impl Iterator<Item = (u64, u64)> {
+/// Whether a node cannot reach a peer that answers here.
+fn has_broken_link(answers: &[Answer]) -> bool {
     let answers_here = |peer: &u64| statuses(answers).any(|status| status.node == *peer);
-    statuses(answers).flat_map(move |status| {
-        let cut =
-            status.peers.iter().filter(move |(peer, seen)| !seen.reached && answers_here(peer));
-        cut.map(|(peer, _)| (status.node, *peer))
-    })
+    let mut links = statuses(answers).flat_map(|status| &status.peers);
+    links.any(|(peer, seen)| !seen.reached && answers_here(peer))
 }
 
-/// The problems that need an operator.
-pub(crate) fn problems(answers: &[Answer]) -> Vec<Problem> {
-    let mut problems: Vec<Problem> = answers.iter().filter_map(|it| silence(it, answers)).collect();
-    for status in statuses(answers) {
-        let cut = broken_links(answers).filter(|(node, _)| *node == status.node);
-        let cut = cut.map(|(_, peer)| {
-            problem(format!("it cannot reach node {peer}"), "Check the network between them")
-        });
-        for Problem { what, remedy } in warnings(status).chain(cut) {
-            problems.push(problem(format!("node {}: {what}", status.node), remedy));
-        }
-    }
-    let outdated: BTreeSet<_> = statuses(answers).flat_map(|it| &it.outdated_nodes).collect();
-    problems.extend(outdated.into_iter().map(|node| {
-        problem(
-            format!(
-                "node {node} runs on an older copy of its data directory, and its votes are refused"
-            ),
-            format!(
-                "It rejoins with a new node ID if most of the other nodes are running; \
-                 otherwise: roost node replace {node}"
-            ),
-        )
-    }));
-    problems.extend(divergence(answers));
-    if let Some(BackupHealth { state: BackupState::Failing, reason, .. }) = backups(answers) {
-        let why = super::output::one_line(reason.as_deref().unwrap_or_default());
-        let remedy = "Fix the cause; the leader retries within ten minutes";
-        problems.push(problem(format!("scheduled backups fail: {why}"), remedy));
-    }
-    problems
-}
-
-/// The warnings that the nodes report, each once. They are no [`problems`]: none is a reason to postpone a restart.
-pub(crate) fn notices(answers: &[Answer]) -> Vec<Problem> {
-    notices_where(answers, |_| true)
-}
-
-/// The warnings about a push sender or WeChat bridge, whose codes start with `caller`.
-pub(crate) fn failures(answers: &[Answer], caller: &str, name: &str) -> Vec<Problem> {
-    notices_where(answers, |it| it.code.starts_with(caller) && it.name.as_deref() == Some(name))
-}
-
-fn notices_where(answers: &[Answer], is_wanted: impl Fn(&Warning) -> bool) -> Vec<Problem> {
-    let mut nodes = BTreeMap::<_, Vec<String>>::new();
-    for status in statuses(answers) {
-        for warning in status.warnings.iter().filter(|it| is_wanted(it)) {
-            let key = (&warning.message, &warning.action);
-            nodes.entry(key).or_default().push(status.node.to_string());
-        }
-    }
-    let notices = nodes.into_iter().map(|((message, action), nodes)| {
-        let plural = if nodes.len() > 1 { "s" } else { "" };
-        // A message may quote an outside service.
-        let [message, action] = [message, action].map(|text| text.replace(char::is_control, " "));
-        problem(format!("node{plural} {}: {message}", nodes.join(", ")), action)
-    });
-    notices.collect()
-}
-
-/// The number of warnings that report a current failure.
-pub(crate) fn unhealthy(answers: &[Answer]) -> usize {
-    statuses(answers).flat_map(|status| &status.warnings).filter(|it| it.unhealthy).count()
-}
-
-/// The problem of a node that returned no status.
-fn silence(answer: &Answer, all: &[Answer]) -> Option<Problem> {
-    let why = answer.error.as_ref()?;
-    if answer.refuses {
-        let what = format!("{} refuses the token: {why}", answer.address);
-        return Some(problem(what, "Specify this cluster's keys with --keys or --data"));
-    }
-    let what = format!("{} does not answer: {why}", answer.address);
-    let mut transfers =
-        statuses(all).flat_map(|it| &it.warnings).filter(|it| it.code == "state_transfer");
-    if answer
-        .node()
-        .is_some_and(|node| transfers.any(|it| it.message.contains(&format!("node {node}:"))))
-    {
-        return Some(problem(
-            what,
-            "It may be repairing its store: wait while that transfer advances, and start it otherwise",
-        ));
-    }
-    // A replacement needs a quorum. Without one, the verdict says what to do.
-    let has_quorum = statuses(all).any(|status| status.ready != Some(false));
-    let instead = answer.node().filter(|_| has_quorum).map_or(String::new(), |node| {
-        format!("; if its disk is lost, replace it: roost node replace {node}")
-    });
-    Some(problem(
-        what,
-        format!("Start that node, unless it waits for disk space or a repair{instead}"),
-    ))
-}
-
-/// How full a node's disk is.
-pub(crate) fn disk_usage(status: &NodeStatus) -> Option<DiskSpace> {
-    // `room` is the disk space: `used` bytes of a limit of `most`.
-    status.room.map(|space| DiskSpace { used: space.used, most: space.most })
-}
-
-/// A node's warnings for the operator.
-fn warnings(status: &NodeStatus) -> impl Iterator<Item = Problem> + use<> {
-    let removed = status.removed.as_ref().map(|reason| {
-        problem(format!("it was removed: {reason}"), "Stop it, and empty its data directory")
-    });
-    let unready = (status.ready == Some(false) && removed.is_none()).then(|| match status.leader {
-        _ if status.warnings.iter().any(|it| it.code == "disk_hung") => problem(
-            "it can't serve now: its disk is hung",
-            "Wait until that disk works again before you stop another node",
-        ),
-        None => problem(
-            "it can't serve now: it knows no leader",
-            "A majority of the nodes must run, and reach each other",
-        ),
-        _ if status.warnings.iter().any(|it| it.code.ends_with("_not_serving")) => problem(
-            "it can't serve now, and redirects its clients",
-            "See its other warning for the cause",
-        ),
-        Some(_) => problem("it can't serve now: it is catching up", "Wait; no action is needed"),
-    });
-    let time = status.time.filter(|time| time.clock == ClockTrust::Contradicted).map(|time| {
-        let (seconds, side) =
-            (time.ahead_ms.abs() / 1_000, if time.ahead_ms > 0 { "ahead" } else { "behind" });
-        problem(
-            format!(
-                "its clock is {seconds} s {side}, according to a majority of the nodes: it does \
-                 not lead"
-            ),
-            "Synchronize its clock with NTP",
-        )
-    });
-    let space = disk_usage(status).filter(|space| space.is_scarce()).map(|space| {
-        let what = match space.is_full() {
-            true if status.role == "replica" => "its disk is full".to_owned(),
-            true => "its disk is full: sends are refused until there is disk space".to_owned(),
-            false => format!(
-                "its disk is nearly full, with {} of {} MiB",
-                space.used >> 20,
-                space.most >> 20
-            ),
-        };
-        let what = match status.eviction_blocked {
-            Some(why) => {
-                format!("{what}, and nothing is evicted: {}", super::disk::why_blocked(why))
-            }
-            None => what,
-        };
-        problem(
-            what,
-            "Free up disk space there, or reduce retention: roost check shows what uses the \
-             space",
-        )
-    });
-    let alarm = status.alarm.as_ref().map(|alarm| {
-        problem(alarm.clone(), "Find the corrupt node with roost check, and replace it")
-    });
-    removed.into_iter().chain(unready).chain(time).chain(space).chain(alarm)
-}
-
-/// Two nodes that applied the same entries and have different states, if there are such.
-fn divergence(answers: &[Answer]) -> Option<Problem> {
-    let mut seen: BTreeMap<u64, (u64, &str)> = BTreeMap::new();
-    for status in statuses(answers) {
-        let Some(digest) = &status.digest else { continue };
-        let Some(applied) = digest.applied else { continue };
-        let (node, other) = *seen.entry(applied).or_insert((status.node, &digest.value));
-        if other != digest.value {
-            let what = format!(
-                "nodes {node} and {} have different states at entry {applied}: one of them is corrupt",
-                status.node
-            );
-            return Some(problem(what, "Find out which with roost check, and replace it"));
-        }
-    }
-    None
+/// The findings about a push sender or WeChat bridge, whose codes start with `caller`, each as a line.
+pub(crate) fn failures(answers: &[Answer], caller: &str, name: &str) -> Vec<String> {
+    let findings = verdict::findings(answers).into_iter();
+    let own = findings.filter(|it| it.code.starts_with(caller) && it.name.as_deref() == Some(name));
+    own.map(|it| one_line(&format!("{}. {}", it.reason, it.advice))).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::survey::tests::{answer, silence};
     use super::*;
-    use roost_api::cluster::DiskUsage;
 
     const MEMBERS: [&str; 3] = ["a:1", "a:2", "a:3"];
 
@@ -438,7 +248,7 @@ mod tests {
     }
 
     fn failure_cause(answers: &[Answer]) -> Option<Cause> {
-        verdict(answers, problems(answers).len()).map(|failure| failure.cause)
+        failure(answers, !verdict::findings(answers).is_empty()).map(|failure| failure.cause)
     }
 
     #[test]
@@ -456,27 +266,6 @@ mod tests {
         assert_eq!(failure_cause(&unready), Some(Cause::Unhealthy));
         let differ = [with_digest(1, 9, "aa"), with_digest(2, 9, "bb"), with_digest(3, 8, "cc")];
         assert_eq!(failure_cause(&differ), Some(Cause::Unhealthy));
-        assert!(divergence(&differ).unwrap().what.contains("nodes 1 and 2"));
         assert_eq!(failure_cause(&[with_digest(1, 9, "aa"), with_digest(2, 8, "bb")]), None);
-    }
-
-    #[test]
-    fn a_wrong_clock_and_an_alarm_are_reported() {
-        let mut status = with_digest(1, 9, "aa").status.unwrap();
-        assert_eq!(warnings(&status).count(), 0);
-        let time = serde_json::json!({
-            "clock": "contradicted", "ahead_ms": -90_000, "stamped_ms": 1, "settled_ms": 1,
-        });
-        status.time = Some(serde_json::from_value(time).unwrap());
-        status.room = Some(DiskUsage { used: 90 << 20, most: 100 << 20 });
-        status.alarm = Some("states differ".to_owned());
-        let reported: Vec<_> = warnings(&status).map(|problem| problem.what).collect();
-        assert!(
-            reported[0].contains("90 s behind") && reported[2] == "states differ",
-            "{reported:?}"
-        );
-        assert!(reported[1].contains("nearly full, with 90 of 100 MiB"), "{reported:?}");
-        status.eviction_blocked = Some(roost_api::disk::EvictionBlocked::OtherFiles);
-        assert!(warnings(&status).any(|it| it.what.contains("nothing is evicted: other files")));
     }
 }

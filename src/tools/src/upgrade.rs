@@ -3,11 +3,12 @@
 pub mod changes;
 
 use clap::{Args, Subcommand};
+use roost_api::verdict::Severity;
 use roost_storage::version;
 
 use super::exit::{Cause, Failure};
 use super::output::{aligned, name, note, say};
-use super::status::{problems, replicas, statuses, verdict};
+use super::status::{failure, print_errors, replicas, statuses, verdict};
 use super::survey::{Answer, NodeStatus};
 use super::target::Target;
 
@@ -55,15 +56,20 @@ impl Upgrade {
             return Err(Failure::new(Cause::Unhealthy, message).into());
         }
         let (failure, advice, replicas) =
-            (verdict(&answers, 0), advice(&answers), replicas(&answers));
-        problems(&answers).iter().for_each(|trouble| note!("{trouble}"));
+            (failure(&answers, false), advice(&answers), replicas(&answers));
+        let mut problems = verdict::findings(&answers);
+        problems.retain(|finding| finding.severity >= Severity::Degraded);
+        print_errors(&answers);
+        verdict::print_findings(&problems);
         lagging_nodes(&answers).iter().for_each(|reason| note!("{reason}"));
         // Stopping a node is safe whatever the replicas do.
         answers.retain(|answer| answer.node().is_none_or(|node| !replicas.contains(&node)));
+        problems
+            .retain(|it| it.nodes.is_empty() || it.nodes.iter().any(|id| !replicas.contains(id)));
         if let Some(failure) = failure {
             return Err(failure.into());
         }
-        if !problems(&answers).is_empty() || !lagging_nodes(&answers).is_empty() {
+        if !problems.is_empty() || !lagging_nodes(&answers).is_empty() {
             let message = "don't stop another node yet: see above".to_owned();
             return Err(Failure::new(Cause::Unhealthy, message).into());
         }

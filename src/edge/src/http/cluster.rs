@@ -29,7 +29,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Read this node's view of itself and of the cluster")
             .ok(200, "The node's view"),
         get(VERDICT_PATH, "getVerdict", bind!(verdict(&by))).immediate()
-            .summary("Read whether sends work, why not, and the command to run next")
+            .summary("Read whether sends work, this node's findings, and the command to run next")
             .details("It takes a few seconds if sends do not work. A node that is starting, repairing itself or waiting for disk \
                  space answers this route too, without a token, and every other one with 503.")
             .ok(200, "This node's verdict"),

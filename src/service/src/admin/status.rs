@@ -29,6 +29,10 @@ impl Service {
     pub async fn node_status(&self, _: &Admin) -> Result<NodeStatus, ErrorBody> {
         // A lagging node must still report its status.
         drop(timeout(STATUS_WAIT, self.await_own_writes()).await);
+        self.own_status().await
+    }
+
+    pub(crate) async fn own_status(&self) -> Result<NodeStatus, ErrorBody> {
         let status = self.cluster.status();
         let found = self.reads.blocking(|store| {
             // The feed cannot be read while a snapshot is installed, and the rest is wanted then too.
@@ -111,8 +115,10 @@ impl Service {
 
     /// The metrics, in the OpenMetrics format.
     pub async fn exposition(self: Arc<Self>) -> String {
+        let findings = self.judge_at_once().await.ok().and_then(|verdict| verdict.findings);
         // Off the async threads: this reads files.
         let text = host::run_blocking(move || {
+            self.metrics.show(&findings.unwrap_or_default());
             self.metrics.certificate.refresh(&self);
             self.metrics.outbound.refresh(&self.health);
             self.metrics.files(&self.cluster, self.transfers.taken());

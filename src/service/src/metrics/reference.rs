@@ -13,7 +13,9 @@ use prometheus_client::registry::Registry;
 use roost_reference::{check, code_list, prose, root, sentence, table};
 use roost_storage::timings::Timings;
 
-use super::{CallLabels, KindLabels, Metrics, PeerLabels, WebhookLabels, as_prometheus_text};
+use super::{
+    CallLabels, FindingLabels, KindLabels, Metrics, PeerLabels, WebhookLabels, as_prometheus_text,
+};
 use crate::process::ProcessCollector;
 
 const INTRODUCTION: &str = "\
@@ -38,6 +40,7 @@ fn exposition() -> String {
     for family in [&metrics.stored, &metrics.position, &metrics.bytes] {
         family.get_or_create(&KindLabels { kind: "" }).set(0);
     }
+    metrics.findings.get_or_create(&FindingLabels::default()).set(0);
     let peer = PeerLabels { peer: 0 };
     metrics.reached.get_or_create(&peer).set(0);
     metrics.clock_ahead_ms.get_or_create(&peer).set(0);

@@ -29,7 +29,7 @@ use crate::{Service, settings};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Poll interval of the setting while search is off.
 const DISABLED_POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// A deletion that is older gets a warning, as in `monitoring/alerts.yml`.
+/// A deletion that is older gets a warning.
 const PURGE_OVERDUE: Duration = Duration::from_secs(45 * 60);
 
 /// The search's part of the service.

@@ -1,16 +1,18 @@
-//! The first lines of `roost status`: the nodes' best-informed verdict, or else what the data directory says.
+//! Passes what a command reached to the [health model](roost_api::judge), and prints the result.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use reqwest::Method;
-use roost_api::verdict::{VERDICT_PATH, Verdict, Weight};
+use roost_api::judge::{Report, judge};
+use roost_api::verdict::{Finding, Severity, VERDICT_PATH, Verdict, Weight};
+use roost_cluster::DiskSpace;
 use roost_config::LAST_VERDICT_FILE;
 use roost_config::quote::data_flag;
 use tokio::time::Instant;
 
-use super::statuses;
 use crate::api::Api;
+use crate::disk::why_blocked;
 use crate::folder::{CLUSTER_FILE, NODE_FILE};
 use crate::output::{note, one_line};
 use crate::survey::Answer;
@@ -21,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// The same for a node that gave no status, and so has no Raft.
 const SILENT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks the surveyed nodes.
+/// The verdict on the surveyed nodes, after each has tested whether it can send.
 pub(crate) async fn find(target: &Target, answers: &[Answer]) -> Verdict {
     let ask = async |answer: &Answer| {
         let api = Api::new(std::slice::from_ref(&answer.address), &target.access().ok()?).ok()?;
@@ -30,41 +32,51 @@ pub(crate) async fn find(target: &Target, answers: &[Answer]) -> Verdict {
         api.ask::<Verdict>(0, Method::GET, VERDICT_PATH, None, deadline).await.ok()
     };
     let verdicts = join_all(answers.iter().map(ask)).await;
-    // Nodes of an earlier release give none, so only their readiness counts instead.
-    let silent = answers.iter().zip(&verdicts).filter(|(_, verdict)| verdict.is_none());
-    let is_ready = silent
-        .filter_map(|(answer, _)| answer.status.as_ref())
-        .any(|status| status.ready != Some(false) && status.leader.is_some());
-    let best = verdicts.into_iter().flatten().max_by(|one, other| one.rank.cmp(&other.rank));
-    match best {
-        Some(verdict)
-            if verdict.sends || verdict.rank >= vec![Weight::NoQuorum as u64] || !is_ready =>
-        {
-            verdict
-        }
-        _ if is_ready => Verdict::new(Weight::Serving, "ok", ""),
-        _ => without_answer(target, answers),
+    let reports: Vec<_> =
+        answers.iter().zip(&verdicts).map(|(answer, told)| report(answer, told.as_ref())).collect();
+    if reports.iter().any(|it| it.status.is_some() || it.verdict.is_some()) {
+        return judge(&reports);
+    }
+    judge(&[Report { verdict: without_answer(target, answers).as_ref(), ..Report::default() }])
+}
+
+/// The findings from the statuses alone.
+pub(crate) fn findings(answers: &[Answer]) -> Vec<Finding> {
+    let reports: Vec<_> = answers.iter().map(|answer| report(answer, None)).collect();
+    judge(&reports).findings.unwrap_or_default()
+}
+
+fn report<'a>(answer: &'a Answer, verdict: Option<&'a Verdict>) -> Report<'a> {
+    let status = answer.status.as_ref();
+    let evidence = verdict.and_then(|verdict| verdict.evidence.as_ref());
+    // `room` is the disk space: `used` bytes of a limit of `most`.
+    let space = status.and_then(|it| it.room).map(|it| DiskSpace { used: it.used, most: it.most });
+    let blocked = status.and_then(|status| status.eviction_blocked);
+    Report {
+        // The verdict of a node without Raft is about itself.
+        node: answer.node().or(evidence.map(|it| it.node)).or(verdict.and_then(|it| it.node)),
+        address: &answer.address,
+        refuses: answer.refuses,
+        status,
+        verdict,
+        evidence,
+        is_short_of_space: space.is_some_and(DiskSpace::is_scarce),
+        eviction_obstacle: blocked.map(|why| why_blocked(why).to_string()),
     }
 }
 
-fn without_answer(target: &Target, answers: &[Answer]) -> Verdict {
+/// What this machine tells if no node does.
+fn without_answer(target: &Target, answers: &[Answer]) -> Option<Verdict> {
     let unknown = |code, reason| Verdict::new(Weight::Outside, code, reason);
-    if statuses(answers).next().is_some() {
-        let advice = "Start a majority of the nodes. Only if they are lost, stop a survivor and run this there";
-        return unknown("no_quorum", "no node has a leader").advise(advice, "roost recover");
-    }
     if answers.iter().any(|answer| answer.refuses) {
         let advice = "Name this cluster's data directory or keys, or give an administrator's token";
-        return unknown("unauthorized", "the nodes refuse this token")
-            .advise(advice, "roost status --help");
+        let refused = unknown("unauthorized", "the nodes refuse this token");
+        return Some(refused.advise(advice, "roost status --help"));
     }
-    let data = target.folders.data().ok().filter(|_| target.addr.is_empty());
-    let Some(data) = data.and_then(|data| std::path::absolute(data).ok()) else {
-        return unknown("unreachable", "no node answers")
-            .advise("Run this on a node's machine", "roost status");
-    };
+    let data = target.folders.data().ok().filter(|_| target.addr.is_empty())?;
+    let data = std::path::absolute(data).ok()?;
     let last = roost_config::read_text(&data.join(LAST_VERDICT_FILE)).ok();
-    last.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_else(|| {
+    Some(last.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_else(|| {
         let command = if data.join(CLUSTER_FILE).exists() { "dev" } else { "serve" };
         let advice = match data.join(NODE_FILE).exists() {
             true => "Start this node as its service does, with its usual settings",
@@ -72,27 +84,46 @@ fn without_answer(target: &Target, answers: &[Answer]) -> Verdict {
         };
         unknown("stopped", "no node answers")
             .advise(advice, format!("roost {command}{}", data_flag(&data)))
-    })
+    }))
 }
 
-/// Prints it on standard error.
-pub(super) fn print(verdict: &Verdict) {
-    let state = match (verdict.sends, verdict.code.as_str()) {
-        (true, _) => "sends work",
-        (false, "unauthorized") => "unknown",
-        (false, _) => "sends do not work",
+/// A finding in words: what is wrong and what to do, and then its commands. It may quote an outside service.
+pub(crate) fn lines(finding: &Finding) -> Vec<String> {
+    let place = |node: &u64| format!(" (on the machine of node {node})");
+    let Finding { reason, advice, next, nodes, .. } = finding;
+    let mut lines = vec![
+        format!("{reason}. {advice}{}:", nodes.first().map(place).unwrap_or_default()),
+        format!("next: {next}"),
+    ];
+    let last = finding.last_resort.iter();
+    lines.extend(last.map(|it| format!("{}{}: {}", it.advice, place(&it.node), it.command)));
+    lines.iter().map(|line| one_line(line)).collect()
+}
+
+/// Prints the verdict on standard error. Returns the findings that it does not name.
+pub(super) fn print(verdict: &Verdict) -> &[Finding] {
+    let findings = verdict.findings.as_deref().unwrap_or_default();
+    let Some((first, others)) = findings.split_first().filter(|_| verdict.next.is_some()) else {
+        note!("verdict: sends work");
+        return findings;
     };
-    let Some(next) = &verdict.next else { return note!("verdict: {state}") };
-    let [reason, advice, next] =
-        [&verdict.reason, &verdict.advice, next].map(|text| one_line(text));
-    let place = verdict
-        .node
-        .filter(|_| next.contains(" --data "))
-        .map(|node| format!(" (on the machine of node {node})"));
-    note!(
-        "verdict: {state}{} {reason}. {advice}{}:",
-        if verdict.sends { ", but" } else { ":" },
-        place.unwrap_or_default()
-    );
-    note!("next: {next}");
+    let state = match (verdict.sends, verdict.code.as_str()) {
+        (true, _) => "sends work, but",
+        (false, "unauthorized") => "unknown:",
+        (false, _) => "sends do not work:",
+    };
+    note!("verdict: {state} {}", lines(first).join("\n"));
+    others
+}
+
+/// Prints findings on standard error.
+pub(crate) fn print_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>) {
+    for finding in findings {
+        let label = match finding.severity {
+            Severity::Info => "note",
+            Severity::Warning | Severity::Failure => "warning",
+            Severity::Degraded | Severity::Outage => "problem",
+        };
+        note!("{label}: {}", lines(finding).join("\n  "));
+    }
 }

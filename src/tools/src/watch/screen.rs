@@ -7,11 +7,12 @@ use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Style, Stylize as _};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Block, Cell, Paragraph, Row, Sparkline, Table, Wrap};
+use roost_api::verdict::{Finding, Severity};
 
 use super::Dashboard;
 use super::figures::Sample;
 use crate::output::{name, number};
-use crate::status::{disk_usage, notices, problems, statuses, unhealthy};
+use crate::status::{statuses, verdict};
 use crate::survey::Answer;
 
 /// The table's columns, with their widths.
@@ -29,9 +30,7 @@ const COLUMNS: [(&str, u16); 10] = [
 ];
 
 pub(super) fn draw(frame: &mut Frame<'_>, dashboard: &Dashboard) {
-    let mut found_problems = problems(&dashboard.answers);
-    let urgent = found_problems.len() + unhealthy(&dashboard.answers);
-    found_problems.extend(notices(&dashboard.answers));
+    let findings = verdict::findings(&dashboard.answers);
     let nodes = u16::try_from(dashboard.answers.len()).unwrap_or(u16::MAX);
     let [head, table, chart, help, foot] = Layout::vertical([
         Constraint::Length(2),
@@ -42,22 +41,26 @@ pub(super) fn draw(frame: &mut Frame<'_>, dashboard: &Dashboard) {
     ])
     .areas(frame.area());
 
-    let verdict = match urgent {
-        0 if found_problems.is_empty() => " All is well ".black().on_green(),
-        0 => " See the warnings ".black().on_yellow(),
+    let summary = match findings.iter().map(|finding| finding.severity).max() {
+        None | Some(Severity::Info) => " All is well ".black().on_green(),
+        Some(Severity::Warning) => " See the warnings ".black().on_yellow(),
         _ => " Needs attention ".white().on_red(),
     };
     let title_line =
-        Line::from(vec!["roost ".bold(), verdict.bold(), "  ".into(), stored_totals(dashboard)]);
+        Line::from(vec!["roost ".bold(), summary.bold(), "  ".into(), stored_totals(dashboard)]);
     frame.render_widget(title_line, head);
-    draw_nodes(frame, table, dashboard);
+    draw_nodes(frame, table, dashboard, &findings);
     draw_chart(frame, chart, dashboard);
 
-    let lines = found_problems.iter().flat_map(|problem| {
-        let what = name(&problem.what).into_owned();
-        [Line::from(what.red()), Line::from(format!("  → {}", name(&problem.remedy)))]
+    let lines = findings.iter().flat_map(|finding| {
+        let lines = verdict::lines(finding).into_iter().enumerate();
+        lines.map(
+            |(index, line)| {
+                if index == 0 { line.red().into() } else { Line::from(format!("  {line}")) }
+            },
+        )
     });
-    let lines = match found_problems.is_empty() {
+    let lines = match findings.is_empty() {
         true => vec![Line::from("Nothing: all nodes answer, serve, and have the same state.")],
         false => lines.collect(),
     };
@@ -76,16 +79,16 @@ fn stored_totals(dashboard: &Dashboard) -> Span<'static> {
     Span::raw(format!("{users} users, {online} devices connected, {messages} messages"))
 }
 
-fn draw_nodes(frame: &mut Frame<'_>, area: Rect, dashboard: &Dashboard) {
+fn draw_nodes(frame: &mut Frame<'_>, area: Rect, dashboard: &Dashboard, findings: &[Finding]) {
     let newest = statuses(&dashboard.answers).filter_map(|status| status.last_log).max();
     let rows = dashboard.answers.iter().zip(&dashboard.figures);
-    let rows = rows.map(|(answer, figures)| row(answer, figures, newest.unwrap_or(0)));
+    let rows = rows.map(|(answer, figures)| row(answer, figures, newest.unwrap_or(0), findings));
     let header = Row::new(COLUMNS.map(|(title, _)| title)).bold();
     let table = Table::new(rows, COLUMNS.map(|(_, width)| Constraint::Max(width)));
     frame.render_widget(table.header(header).block(Block::bordered().title(" Nodes ")), area);
 }
 
-fn row(answer: &Answer, figures: &Sample, newest: u64) -> Row<'static> {
+fn row(answer: &Answer, figures: &Sample, newest: u64, findings: &[Finding]) -> Row<'static> {
     let id = answer.node().map_or_else(|| "-".to_owned(), |node| node.to_string());
     let address = name(&answer.address).into_owned();
     let Some(status) = &answer.status else {
@@ -112,7 +115,10 @@ fn row(answer: &Answer, figures: &Sample, newest: u64) -> Row<'static> {
         Cell::from(text).style(if is_bad { Style::new().fg(Color::Red) } else { Style::new() })
     };
     let role = name(&status.role).into_owned();
-    let low_disk = disk_usage(status).is_some_and(|space| space.is_scarce());
+    let low_disk = findings.iter().any(|finding| {
+        ["disk_low", "eviction_blocked", "disk_full"].contains(&finding.code.as_str())
+            && finding.nodes.contains(&status.node)
+    });
     let near_file_limit = figures.files.is_some_and(|(open, max)| open > max * 0.9);
     Row::new([
         id.into(),
@@ -175,7 +181,9 @@ mod tests {
             healthy.contains("All is well") && healthy.contains("Nothing: all nodes"),
             "{healthy}"
         );
-        let [first, second, _] = three();
+        let [mut first, second, _] = three();
+        let lost = roost_api::cluster::PeerStatus { reached: false, clock_ahead_ms: None };
+        first.status.as_mut().unwrap().peers.insert(3, lost);
         let third = Answer { silent: Some(3), ..silence("a:3") };
         let degraded = shown(vec![first, second, third]);
         assert!(degraded.contains("Needs attention"), "{degraded}");
