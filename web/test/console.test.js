@@ -266,7 +266,7 @@ test('a console that reaches one node, as behind a proxy, reports the others as 
     (route) => route.abort(),
   )
   await page.reload()
-  await page.getByText('Reached by its peers').nth(1).waitFor()
+  await page.getByText('Up (via peers)').nth(1).waitFor()
   await page.getByRole('heading', { name: 'The cluster is healthy' }).waitFor()
   await page.getByText(/^3 of 3 nodes · leader: node \d · can lose 1/).waitFor()
   assert.equal(await page.locator('.finding').count(), 0)
