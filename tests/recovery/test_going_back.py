@@ -146,7 +146,10 @@ def test_a_full_disk_has_a_command_for_its_own_machine(site: Site) -> None:
     until("the command", lambda: verdict(site.a)["next"] == command)
     assert verdict(site.a)["node"] == 2
     sample = 'roost_finding{code="disk_full",level="outage",node="2",name=""}'
-    until("the leader shows it", lambda: sample.encode() in site.a.api.request_once("GET", "/metrics")[1])
+    until(
+        "the leader shows it",
+        lambda: sample.encode() in site.a.api.request_once("GET", "/metrics")[1],
+    )
 
 
 def test_a_voter_without_space_is_named_when_sends_depend_on_it(site: Site) -> None:

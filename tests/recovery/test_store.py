@@ -182,6 +182,21 @@ def test_sled_refuses_sends_before_its_disk_is_full_and_returns_the_space(tmp_pa
         node.assert_consistent()
 
 
+def test_the_verdict_names_a_rebuild_that_refuses_sends(tmp_path: Path) -> None:
+    with serving(tmp_path / "data", "--engine=sled") as node:
+        ledger = Ledger()
+        ledger.create(node.api)
+        for _ in range(100):
+            ledger.send_to_all(node.api)
+        node.api.call("POST", "/v1/erasure")
+        # The rebuild is too short for `until`, which pauses.
+        deadline = time.monotonic() + 60
+        while (verdict := node.api.call("GET", "/v1/cluster/verdict"))["code"] != "rebuilding":
+            assert time.monotonic() < deadline, verdict
+        assert (verdict["sends"], verdict["node"]) == (False, 1)
+        until("it ends", lambda: node.api.call("GET", "/v1/cluster/verdict")["code"] == "ok")
+
+
 def test_sled_without_space_for_its_copy_says_so_and_gets_one_later(tmp_path: Path) -> None:
     with (
         mounted(tmp_path / "data", 400 * MIB),
