@@ -141,7 +141,7 @@ fn a_cluster_that_cannot_elect_a_leader_names_the_latency_with_which_it_can() {
         assert!(eventually("a warning in the log", || named(&cluster.log_output(node))) > 400);
     }
     let status = output_text(&cluster.command("status").output().unwrap());
-    assert!(status.contains("knows no leader") && status.contains("round trip to"), "{status}");
+    assert!(status.contains("sends do not work") && status.contains("round trip to"), "{status}");
     let value = named(&status).unwrap_or_else(|| panic!("{status}"));
 
     (0..3).for_each(|node| cluster.kill(node));
