@@ -111,7 +111,7 @@ test('an operator sees the push senders and the bridges', async () => {
   await page.getByRole('region', { name: 'store' }).getByText('failing', { exact: true }).waitFor()
   await page.getByText('the key is wrong. Repair it.').waitFor()
   assert.equal(await horizontalOverflow(page), 0)
-  await page.getByRole('link', { name: 'Cluster' }).click()
+  await page.getByRole('link', { name: 'Cluster', exact: true }).click()
   await page
     .getByRole('heading', { name: /^Calls of .?store.? keep failing/ })
     .nth(1)
