@@ -73,13 +73,15 @@ impl Cluster {
     }
 
     /// Starts all nodes and waits until all serve.
-    pub(crate) fn launch(mut self, program: Option<&Path>) -> Self {
-        for node in 0..self.len() {
-            self.restart_program(node, program);
-        }
-        for node in 0..self.len() {
-            self.await_ready(node);
-        }
+    pub(crate) fn launch(self, program: Option<&Path>) -> Self {
+        let all: Vec<usize> = (0..self.len()).collect();
+        self.launch_only(&all, program)
+    }
+
+    /// Starts these nodes and waits until they serve.
+    pub(crate) fn launch_only(mut self, nodes: &[usize], program: Option<&Path>) -> Self {
+        nodes.iter().for_each(|&node| self.restart_program(node, program));
+        nodes.iter().for_each(|&node| self.await_ready(node));
         self.admin = self.token(&["--admin"]);
         self
     }

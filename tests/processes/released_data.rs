@@ -9,6 +9,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use roost_storage::version;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -108,6 +109,28 @@ fn three_nodes_that_stopped_at_a_checkpoint_start_again_with_nothing_lost() {
         assert_intact(&cluster, &[("bob", 600)]);
         restart_all(&mut cluster);
         assert_intact(&cluster, &[("bob", 600)]);
+    }
+}
+
+#[test]
+fn two_of_three_stopped_nodes_serve_at_the_floor_and_the_third_completes_the_upgrade() {
+    for engine in ENGINES {
+        let stored = unpack(RELEASE, engine);
+        let cluster = Cluster::stopped(3, &[]);
+        for node in 0..3 {
+            let folder = stored.path().join(format!("stopped/node-{}", node + 1));
+            fs::rename(folder, cluster.data(node)).unwrap();
+        }
+        let mut cluster = cluster.launch_only(&[1, 2], None);
+        let send = json!({ "send": { "to": "eve", "client_id": "1", "body": "today" } });
+        cluster.admin_request(1, "POST", "/v1/users/ann/requests", &send);
+        assert_eq!(messages(&cluster, 1, "bob").len(), 600);
+        assert_eq!(cluster.status(1).unwrap()["rules"], version::FLOOR);
+        cluster.restart(0);
+        eventually("the newest version", || {
+            (cluster.status(0)?["rules"] == version::NEWEST).then_some(())
+        });
+        assert_eq!(messages(&cluster, 0, "eve").len(), 1);
     }
 }
 

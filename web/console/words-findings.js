@@ -34,6 +34,10 @@ const FINDINGS = {
   starting: { en: 'Node {node} is starting', zh: ['节点 {node} 正在启动', WAIT] },
   repairing: { en: 'Node {node} is repairing itself', zh: ['节点 {node} 正在自我修复', WAIT] },
   rebuilding: { en: 'Node {node} is rebuilding its store', zh: ['节点 {node} 正在重建存储', WAIT] },
+  upgrade_pending: {
+    en: 'The upgrade is not finished',
+    zh: ['升级尚未完成', '请停止所有运行旧版本的节点，再用新版本启动它们。'],
+  },
   catching_up: { en: 'A node is catching up', zh: ['有节点正在追赶', WAIT] },
   node_behind: {
     en: 'Node {node} is far behind',

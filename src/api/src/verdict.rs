@@ -113,6 +113,8 @@ pub struct Evidence {
     pub fault: Option<String>,
     /// Whether its store is being rebuilt, or replaced by a snapshot.
     pub is_rebuilding: bool,
+    /// Whether the active state machine version is too old for this build to serve, although there is a leader.
+    pub awaits_upgrade: bool,
     /// Whether it is up to date with a leader that has a quorum.
     pub is_current: bool,
     /// Whether it leads, and its log was not committed in time.

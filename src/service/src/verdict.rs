@@ -71,6 +71,7 @@ impl Service {
             data_flag: absolute_data_flag(self.options.data.as_deref()),
             fault: cluster.fault().map(str::to_owned),
             is_rebuilding: cluster.store().is_being_replaced(),
+            awaits_upgrade: cluster.awaits_upgrade(),
             is_current: status.ready == Some(true),
             full_node: cluster.full_node(),
             without_space: members.filter(|id| cluster.outgoing().lacks_space(*id)).collect(),

@@ -37,6 +37,12 @@ fn obstacle(survey: &Survey<'_>, view: &View<'_>) -> Option<(Weight, Finding)> {
     if let Some(finding) = nodes::outside(survey, view) {
         return Some((Weight::Outside, finding));
     }
+    if view.evidence.awaits_upgrade {
+        let reason = "this build serves nobody while a voter runs a build older than 0.1.5";
+        let advice = "Stop every node that runs an older build, and start it with this one. This lists their builds";
+        let finding = Finding::new(Outage, "upgrade_pending", [view.status.node], reason);
+        return Some((Weight::Blocked, finding.advise(advice, "roost upgrade check")));
+    }
     // Followers cannot tell that their leader is not ready.
     let is_unready_leader = view.leads() && view.status.ready != Some(true);
     if view.evidence.is_rebuilding && view.leads() && view.is_quorum(&view.reached) {

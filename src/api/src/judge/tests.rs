@@ -143,6 +143,17 @@ fn a_full_disk_has_a_command_for_its_own_machine() {
 }
 
 #[test]
+fn nodes_below_the_floor_name_the_upgrade() {
+    let mut nodes = [1, 2, 3].map(node);
+    for (status, evidence) in &mut nodes {
+        (status.ready, evidence.awaits_upgrade) = (Some(false), true);
+    }
+    let verdict = judged(&nodes);
+    assert_eq!((verdict.sends, verdict.code.as_str()), (false, "upgrade_pending"));
+    assert_eq!(verdict.next.as_deref(), Some("roost upgrade check"));
+}
+
+#[test]
 fn a_rebuild_stops_sends_only_at_the_leader() {
     for (id, sends) in [(1, false), (2, true)] {
         let mut nodes = [1, 2, 3].map(node);
