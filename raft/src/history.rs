@@ -11,10 +11,10 @@
 //! log whose vote is older than the state therefore does not belong to it, and has forgotten a vote.
 
 use openraft::raft::AppendEntriesRequest;
-use roost_storage::Fault;
 use roost_storage::log::Log;
 use roost_storage::model::LogPosition;
 use roost_storage::store::Store;
+use roost_storage::{Divergence, Fault};
 
 use crate::types::{NodeId, TypeConfig, Vote, position};
 use crate::wire;
@@ -24,11 +24,9 @@ const ADVICE: &str = "Files of this node, or of its peers, were restored from a 
                       Remove this node from the cluster and add a new one, with a new node ID and \
                       an empty data directory";
 
-/// What every fault about a leader's different history says.
-pub const DIFFERENT_HISTORY: &str = "the leader has a different history";
-
-/// What a leader's fault about such a follower says.
-pub const DIFFERENT_FOLLOWER: &str = "has a different history than this leader";
+/// Marks a follower's refusal of a leader with a different history. Refusals travel between nodes as text, so this is part of
+/// the peer protocol, and never changes.
+const DIFFERENT_HISTORY: &str = "the leader has a different history";
 
 /// An elected leader's term and node ID.
 pub type Elected = (u64, NodeId);
@@ -136,10 +134,13 @@ pub(crate) fn check_append(
 
 /// The fault of a node whose leader lacks entries that it has applied.
 pub(crate) fn different_history(evidence: &str) -> Fault {
-    Fault::Foreign(format!(
-        "{DIFFERENT_HISTORY}: {evidence}. This directory may have acknowledged messages that the \
+    Fault::Diverged(
+        Divergence::Leader,
+        format!(
+            "{DIFFERENT_HISTORY}: {evidence}. This directory may have acknowledged messages that the \
          other nodes lack, so keep it. {ADVICE}"
-    ))
+        ),
+    )
 }
 
 /// The leader's own fault, if a follower's refusal is about their different histories. Either may be the wrong one.
@@ -147,10 +148,13 @@ pub(crate) fn check_refusal(follower: NodeId, refusal: &str) -> Result<(), Fault
     if !refusal.contains(DIFFERENT_HISTORY) {
         return Ok(());
     }
-    Err(Fault::Foreign(format!(
-        "node {follower} {DIFFERENT_FOLLOWER}, and may have acknowledged messages that the others \
-         lack. Files of some nodes were restored from a backup or a snapshot"
-    )))
+    Err(Fault::Diverged(
+        Divergence::Follower,
+        format!(
+            "node {follower} has a different history than this leader, and may have acknowledged \
+         messages that the others lack. Files of some nodes were restored from a backup or a snapshot"
+        ),
+    ))
 }
 
 /// Refuses to truncate applied entries.

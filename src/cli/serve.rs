@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use anyhow::anyhow;
 use clap::{Args, CommandFactory as _};
 use roost_cluster::host;
 use roost_config::disk::{DiskFull, DiskLimits, is_full_disk};
@@ -51,7 +50,7 @@ enum End {
     Requested,
     /// `roost recover` has asked for its data directory.
     Paused,
-    Fault(String),
+    Fault(node::Stopped),
 }
 
 /// Run a node
@@ -141,7 +140,7 @@ impl Serve {
                 _ if request::is_made(&config.data) => continue,
                 // The next start repairs it from a peer.
                 Ok(End::Fault(_)) if is_repair_due(&config.data) => continue,
-                Ok(End::Fault(reason)) => anyhow!("the node stopped: {reason}"),
+                Ok(End::Fault(stopped)) => stopped.into(),
                 Err(damage) if damage.is::<MetDamage>() => {
                     tracing::error!("{damage:#}");
                     continue;
@@ -279,7 +278,7 @@ async fn supervise(
         () = join => Ok(End::Requested),
         reason = node.failed() => match node.cluster().ran_out_of_space() {
             true => Err(DiskFull(format!("the node stopped: {reason}")).into()),
-            false => Ok(End::Fault(reason)),
+            false => Ok(End::Fault(node::Stopped::of(node.cluster(), &reason))),
         },
         () = request::granted(&config.data, async || node.can_send().await) => Ok(End::Paused),
         renumbered = node.rejoined(config) => Err(renumbered.into()),

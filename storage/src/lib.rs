@@ -55,5 +55,5 @@ pub mod replay;
 
 pub use catalogue::version;
 pub use roost_storage_base::{
-    Fault, Gather, activity, background, engine, fs, log, parts, planted, timings,
+    Divergence, Fault, Gather, activity, background, engine, fs, log, parts, planted, timings,
 };

@@ -53,6 +53,11 @@ impl Cluster {
         self.store().ran_out_of_space() || self.inner.group.replica.log().ran_out_of_space()
     }
 
+    /// Whether the store or the log has found corruption.
+    pub fn met_corruption(&self) -> bool {
+        self.store().met_corruption() || self.inner.group.replica.log().met_corruption()
+    }
+
     /// The voter's disk with the least space left.
     pub fn tightest_disk(&self) -> Option<crate::DiskSpace> {
         self.inner.disks.tightest()

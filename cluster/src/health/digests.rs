@@ -5,14 +5,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use parking_lot::Mutex;
 use roost_raft::{NodeId, Replica, host};
 use roost_storage::store::Store;
-use roost_storage::{Fault, Gather as _, version};
+use roost_storage::{Divergence, Fault, Gather as _, version};
 
 use super::agreement::{self, HistoryComparison};
 use crate::disk::space::DiskSpace;
 use crate::wire::{Health, HistorySample};
 
-/// The fault message for a state that diverges from the majority's.
-pub const DIVERGED: &str = "a majority of the nodes has another state than this one";
 /// A digest is kept of each entry whose index, counted from one, is a multiple of this.
 const DIGEST_EVERY: u64 = 1_024;
 /// How many are kept. At 10,000 entries a second they reach back for six seconds.
@@ -84,8 +82,10 @@ impl Digests {
             }
             (_, HistoryComparison::Diverged(index)) => {
                 // It followed the same leaders. A repair still refuses a state that contradicts its log.
-                let fault = Fault::corrupt(format!("after entry {index} {DIVERGED}"));
-                return replica.store().fail(&fault);
+                let what = format!(
+                    "corrupt data: after entry {index} a majority of the nodes has another state than this one"
+                );
+                return replica.store().fail(&Fault::Diverged(Divergence::State, what));
             }
             (HistoryComparison::Differ(term, nodes), _) => Some(format!(
                 "in term {term} this node and {nodes:?} followed different leaders, and no majority can \

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_cluster::DIVERGED;
+use roost_storage::Divergence;
 use roost_storage::command::Command;
 use roost_storage::fs::sim::CrashPolicy;
 
@@ -43,5 +43,6 @@ async fn a_state_that_the_majority_contradicts_counts_as_damage() {
     // Simulate silent data loss in the engine.
     diverged.store().forget_retired_nodes();
     eventually("it stops", async || diverged.fault().is_some()).await;
-    assert!(diverged.store().damage().is_some_and(|damage| damage.contains(DIVERGED)));
+    assert!(diverged.store().damage().is_some());
+    assert_eq!(diverged.store().divergence(), Some(Divergence::State));
 }

@@ -10,6 +10,7 @@ use futures_util::future::poll_immediate;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendError, SnapshotResponse, VoteRequest};
 use openraft::type_config::alias::{SnapshotMetaOf, SnapshotOf};
+use roost_storage::Divergence;
 use roost_storage::codec;
 use roost_storage::model::LogPosition;
 use roost_storage::planted::{self, Bug};
@@ -51,8 +52,9 @@ impl Replica {
         // openraft logs an error for each message that reaches it later.
         if self.raft.metrics().borrow_watched().running_state.is_err() {
             // The leader may have missed the first refusal.
-            let reason = self.stopper.reason().filter(|it| it.contains(history::DIFFERENT_HISTORY));
-            return failed(reason.as_deref().unwrap_or("this replica has stopped"));
+            let is_different = self.store.divergence() == Some(Divergence::Leader);
+            let reason = self.store.fault().filter(|_| is_different);
+            return failed(reason.unwrap_or("this replica has stopped"));
         }
         // Requests would pile up behind the write that hangs.
         if self.is_disk_hung() {

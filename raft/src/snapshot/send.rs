@@ -38,9 +38,20 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(2);
 /// Linear backoff per failed transfer, measured between starts, up to [`REFUSED_PAUSE`].
 const BACKOFF_STEP: Duration = Duration::from_millis(100);
 
-const NO_SPACE: &str = "it has too little disk space for the snapshot";
+/// Why a transfer failed.
+#[derive(Debug, thiserror::Error)]
+enum SendError {
+    #[error("it has too little disk space for the snapshot")]
+    NoSpace,
+    #[error("{0}")]
+    Refused(String),
+    #[error(transparent)]
+    Transport(#[from] TransportError),
+    #[error(transparent)]
+    Local(io::Error),
+}
 
-type Sent<T> = Result<T, StreamingError<TypeConfig>>;
+type Sent<T> = Result<T, SendError>;
 
 impl SnapshotSource {
     /// Brings a follower up to `last_log_id`. openraft retries a failure immediately and silently, so this logs the first in
@@ -55,7 +66,7 @@ impl SnapshotSource {
         let sent = self.send(peer, vote, last_log_id).await;
         let before = self.failures.lock().remove(&target).unwrap_or(0);
         if let Err(error) = &sent {
-            if error.to_string().contains(NO_SPACE) {
+            if matches!(error, SendError::NoSpace) {
                 self.outgoing.record_no_space(target);
             }
             self.failures.lock().insert(target, before.saturating_add(1));
@@ -65,7 +76,12 @@ impl SnapshotSource {
             }
             tokio::time::sleep_until(began + (BACKOFF_STEP * before).min(REFUSED_PAUSE)).await;
         }
-        sent
+        sent.map_err(|error| match error {
+            SendError::Transport(TransportError::Timeout | TransportError::Lost(_)) => {
+                StreamingError::Network(NetworkError::new(&error))
+            }
+            _ => StreamingError::Unreachable(Unreachable::new(&error)),
+        })
     }
 
     /// openraft takes a success to mean that the follower has `target`. A resumed snapshot may be older, so the log follows it.
@@ -108,12 +124,8 @@ impl SnapshotSource {
         let reply =
             peer.call_encoded(vec![query.into()], began + peer.timing().scale(CHUNK_TIMEOUT)).await;
         pacing.took(0, began.elapsed());
-        let position: Option<Result<Position, String>> =
-            offer::decode(&reply.map_err(|error| send_error(&error))?);
-        position
-            .transpose()
-            .map(Option::unwrap_or_default)
-            .map_err(|why| refused(Reply::Failed(why)))
+        let position: Option<Result<Position, String>> = offer::decode(&reply?);
+        position.transpose().map(Option::unwrap_or_default).map_err(SendError::Refused)
     }
 
     async fn begin(&self, peer: &Peer, vote: Vote, pacing: &mut Pacing) -> Sent<Arc<Transfer>> {
@@ -191,7 +203,7 @@ async fn install(
             Ok(Reply::SnapshotInstall(response)) => return Ok(response),
             // An immediate retry would waste another whole transfer.
             Ok(other) => return Err(refused_for_now(other).await),
-            Err(error @ TransportError::Unreachable(_)) => return Err(send_error(&error)),
+            Err(error @ TransportError::Unreachable(_)) => return Err(error.into()),
             Err(error) => {
                 tracing::debug!(target = peer.target(), %error, "no reply to a snapshot install");
             }
@@ -233,8 +245,8 @@ async fn send_log(
     }
 }
 
-fn local(error: impl Into<io::Error>) -> StreamingError<TypeConfig> {
-    StreamingError::Unreachable(Unreachable::new(&error.into()))
+fn local(error: impl Into<io::Error>) -> SendError {
+    SendError::Local(error.into())
 }
 
 /// Sends one chunk. The first begins the transfer.
@@ -244,11 +256,11 @@ async fn send_chunk(
     transfer: u64,
     offset: u64,
     bytes: Bytes,
-) -> Result<(), StreamingError<TypeConfig>> {
+) -> Sent<()> {
     let (began, len) = (Instant::now(), bytes.len());
     let deadline = began + peer.timing().scale(CHUNK_TIMEOUT) + Timing::transfer(len);
     let request = Request::SnapshotChunk { transfer, offset, bytes };
-    match peer.call(&request, deadline).await.map_err(|error| send_error(&error))? {
+    match peer.call(&request, deadline).await? {
         Reply::SnapshotChunk => {
             pacing.took(len, began.elapsed());
             Ok(())
@@ -258,26 +270,16 @@ async fn send_chunk(
     }
 }
 
-fn send_error(error: &TransportError) -> StreamingError<TypeConfig> {
-    match error {
-        TransportError::Unreachable(_) => StreamingError::Unreachable(Unreachable::new(error)),
-        TransportError::Timeout | TransportError::Lost(_) => {
-            StreamingError::Network(NetworkError::new(error))
-        }
-    }
-}
-
 /// [`refused`], after a pause in which the cause may clear.
-async fn refused_for_now(reply: Reply) -> StreamingError<TypeConfig> {
+async fn refused_for_now(reply: Reply) -> SendError {
     tokio::time::sleep(REFUSED_PAUSE).await;
     refused(reply)
 }
 
-fn refused(reply: Reply) -> StreamingError<TypeConfig> {
-    let reason = match reply {
-        Reply::Failed(reason) => reason,
-        Reply::NoRoom => NO_SPACE.to_owned(),
-        _ => "unexpected reply to a snapshot".to_owned(),
-    };
-    StreamingError::Unreachable(Unreachable::new(&TransportError::Unreachable(reason)))
+fn refused(reply: Reply) -> SendError {
+    match reply {
+        Reply::Failed(reason) => SendError::Refused(reason),
+        Reply::NoRoom => SendError::NoSpace,
+        _ => SendError::Refused("unexpected reply to a snapshot".to_owned()),
+    }
 }

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use openraft::storage::RaftLogStorage;
 use roost_launcher::DEADLINE;
 use roost_launcher::nonblocking::eventually;
-use roost_raft::history::{DIFFERENT_FOLLOWER, DIFFERENT_HISTORY};
 use roost_raft::log_store::LogStore;
 use roost_raft::recovery::take_over;
 use roost_raft::types::{Vote, log_id};
 use roost_raft::{Replica, ReplicaOptions};
+use roost_storage::Divergence;
 use roost_storage::codec;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
@@ -209,6 +209,9 @@ async fn a_leader_and_a_follower_that_meet_with_different_histories_both_stop() 
     second.offline.store(false, Ordering::Relaxed);
     let both = async { (follower.stopped().await, leader.stopped().await) };
     let (of_follower, of_leader) = tokio::time::timeout(DEADLINE, both).await.unwrap();
-    assert!(of_follower.contains(DIFFERENT_HISTORY), "{of_follower}");
-    assert!(of_leader.contains(&format!("node 3 {DIFFERENT_FOLLOWER}")), "{of_leader}");
+    // Leaders of 0.1.5 read these words.
+    assert!(of_follower.contains("the leader has a different history"), "{of_follower}");
+    assert!(of_leader.contains("node 3 has a different history"), "{of_leader}");
+    assert_eq!(follower.store().divergence(), Some(Divergence::Leader));
+    assert_eq!(leader.store().divergence(), Some(Divergence::Follower));
 }

@@ -72,7 +72,7 @@ use self::storage::open_storage;
 pub use bootstrap::check as check_founding;
 pub use later::{CarriedOver, Later};
 pub use leftovers::remove as remove_leftovers;
-pub use phase::{Phase, record_exit};
+pub use phase::{Phase, Stopped, record_exit};
 pub use quarantine::release as release_quarantine;
 pub use repair::{MetDamage, is_due as is_repair_due};
 pub use restore::{

@@ -7,12 +7,12 @@ use std::path::Path;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use roost_api::verdict::{Verdict, Weight};
-use roost_cluster::{DIFFERENT_FOLLOWER, DIFFERENT_HISTORY};
+use roost_cluster::Cluster;
 use roost_config::keys::{NodeKeys, replace};
 use roost_config::{LAST_VERDICT_FILE, NodeConfig};
 use roost_edge::{Certificate, EdgeOptions, stand_in};
 use roost_service::verdict::{command, is_listening};
-use roost_storage::Fault;
+use roost_storage::Divergence;
 
 use super::{bootstrap, repair, survivor};
 
@@ -80,16 +80,43 @@ async fn running_peer(config: &NodeConfig) -> Option<u64> {
     peers.keys().zip(found).find_map(|(id, is_running)| is_running.then_some(*id))
 }
 
+/// A fault that arrived as text, such as through Raft, with what the log and the store know about it.
+#[derive(Debug, thiserror::Error)]
+#[error("{text}")]
+pub struct Stopped {
+    text: String,
+    is_corrupt: bool,
+    divergence: Option<Divergence>,
+}
+
+impl Stopped {
+    /// The fault of a node that was running.
+    pub fn of(cluster: &Cluster, reason: &str) -> Self {
+        Self {
+            text: format!("the node stopped: {reason}"),
+            is_corrupt: cluster.met_corruption(),
+            divergence: cluster.store().divergence(),
+        }
+    }
+
+    /// A failed start whose cause is corruption.
+    pub(crate) fn by_corruption(failure: &anyhow::Error) -> Self {
+        Self { text: format!("{failure:#}"), is_corrupt: true, divergence: None }
+    }
+}
+
 /// Records why the node exits, for `roost status`.
 pub async fn record_exit(config: &NodeConfig, failure: &anyhow::Error) {
     let (node, data, why) = (config.node_id, Some(config.data.as_path()), format!("{failure:#}"));
     let verdict =
         Verdict::new(Weight::Outside, "stopped", format!("node {node} has stopped: {why}"));
+    let stopped = failure.downcast_ref::<Stopped>();
+    let divergence = stopped.and_then(|it| it.divergence);
     let is_unusable = repair::is_damage(failure)
-        || why.contains(&Fault::corrupt("").to_string())
+        || stopped.is_some_and(|it| it.is_corrupt)
         || repair::is_due(&config.data)
         || survivor::is_recovery_unfinished(&config.data);
-    let is_different = why.contains(DIFFERENT_HISTORY);
+    let is_different = divergence == Some(Divergence::Leader);
     let peer = if is_unusable && !is_different { running_peer(config).await } else { None };
     let mut verdict = if is_different {
         let advice = format!(
@@ -97,7 +124,7 @@ pub async fn record_exit(config: &NodeConfig, failure: &anyhow::Error) {
              stopped, start the others, and use `roost node replace {node}` there. To continue with its history instead"
         );
         verdict.advise(advice, command("recover", data))
-    } else if why.contains(DIFFERENT_FOLLOWER) {
+    } else if divergence == Some(Divergence::Follower) {
         let advice = "To continue with that node's history, use `roost recover` there. To give up its messages, keep it \
                       stopped, replace it later, and start this node as its service does";
         verdict.advise(advice, command("serve", data))

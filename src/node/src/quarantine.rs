@@ -121,7 +121,7 @@ mod tests {
     }
 
     fn repair(data: &Path, found_ms: u64) {
-        let incident = Incident { found_ms, fault: "a flipped bit".to_owned(), verified: false };
+        let incident = Incident { found_ms, ..Incident::now("a flipped bit") };
         move_to_quarantine(data, &["engine", "state"], &incident).unwrap();
         assert!(!data.join("shards/0/engine").exists());
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, ensure};
 use futures_util::future::BoxFuture;
 use roost_cluster::jobs::{self, Job};
-use roost_cluster::{Cluster, ClusterOptions, DIVERGED, host};
+use roost_cluster::{Cluster, ClusterOptions, host};
 use roost_config::NodeConfig;
 use roost_config::disk::{DiskFull, allocated_bytes};
 use roost_storage::Fault;
@@ -26,6 +26,7 @@ use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::Store;
 use tokio::time::{Instant, sleep};
 
+use super::phase::Stopped;
 use super::repair_history::{Incident, Repairs};
 use super::replacement::{self, Replacement};
 use super::{addresses, bootstrap, open_storage, replace, shard_folder, successor};
@@ -73,9 +74,12 @@ pub(crate) async fn check_failed_start(
     if log.ran_out_of_space() || store.ran_out_of_space() {
         return DiskFull(format!("{failure:#}")).into();
     }
+    let is_corrupt = log.met_corruption() || store.met_corruption();
     let may_repair = !repair_sources(config, known_peers(&config.data)).is_empty();
     if may_repair && mark_if_corrupt(store, config.data.clone(), disk).await {
         failure.context(MetDamage)
+    } else if is_corrupt {
+        Stopped::by_corruption(&failure).into()
     } else {
         failure
     }
@@ -84,7 +88,9 @@ pub(crate) async fn check_failed_start(
 /// Writes the marker if the store stopped on corruption; returns whether it did.
 async fn mark_if_corrupt(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool {
     let result = host::run_blocking(move || {
-        store.damage().map(|damage| write_marker(&data, disk.as_ref(), &Incident::now(&damage)))
+        let diverged = store.divergence().is_some();
+        let incident = Incident { diverged, ..Incident::now(&store.damage()?) };
+        Some(write_marker(&data, disk.as_ref(), &incident))
     });
     let Ok(Some(marker)) = result.await else { return false };
     marker.inspect_err(|why| tracing::error!("{why:#}")).is_ok()
@@ -235,7 +241,7 @@ pub(crate) async fn open(
     let log = match open_log(disk).await {
         Err(failure) if is_damage(&failure) => {
             let incident = Incident::now(&format!("{failure:#}"));
-            repairs.admit(&incident, &config.data)?;
+            repairs.admit(&incident, &config.data).map_err(|why| Stopped::by_corruption(&why))?;
             tracing::error!("this node's log is corrupt; requesting a new node ID: {failure:#}");
             let renumbered = successor::renumber(config, options, peers).await?;
             repairs.finish(incident);
@@ -264,7 +270,7 @@ pub(crate) async fn open(
         Err(why) if replacement::abandoned_engine(&config.data).is_some() => return Err(why),
         Err(why) => why,
     };
-    if incident.fault.contains(DIVERGED) {
+    if incident.diverged {
         let advice = "If it was restored from a different backup than its peers, replace this node";
         return Err(why
             .context(format!("{}, and fetching a peer's state failed. {advice}", incident.fault)));

@@ -31,12 +31,20 @@ pub(crate) struct Incident {
     /// Whether a full check has passed since its repair.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) verified: bool,
+    /// Whether the state differs from the majority's, so the node must not continue with it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) diverged: bool,
 }
 
 impl Incident {
     /// An incident at the current time.
     pub(crate) fn now(fault: &str) -> Self {
-        Self { found_ms: roost_cluster::host::unix_ms(), fault: fault.to_owned(), verified: false }
+        Self {
+            found_ms: roost_cluster::host::unix_ms(),
+            fault: fault.to_owned(),
+            verified: false,
+            diverged: false,
+        }
     }
 
     /// The description without numbers: offsets, checksums and file numbers differ each time.
@@ -152,7 +160,7 @@ mod tests {
     const HOUR: u64 = 60 * 60 * 1_000;
 
     fn at(hours: u64, fault: &str) -> Incident {
-        Incident { found_ms: hours * HOUR, fault: fault.to_owned(), verified: false }
+        Incident { found_ms: hours * HOUR, ..Incident::now(fault) }
     }
 
     #[test]

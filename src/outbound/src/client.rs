@@ -67,6 +67,9 @@ pub enum Error {
     /// The root cause, such as a refused connection or an unknown certificate.
     #[error("{0}")]
     Connection(String),
+    /// The settings do not allow this address.
+    #[error("{0}")]
+    NotAllowed(&'static str),
     /// The response is past this limit.
     #[error("the response is longer than {0} bytes")]
     TooLong(usize),
@@ -75,8 +78,10 @@ pub enum Error {
 impl From<reqwest::Error> for Error {
     fn from(why: reqwest::Error) -> Self {
         let why: &dyn std::error::Error = &why.without_url();
-        let root = std::iter::successors(Some(why), |&cause| cause.source()).last();
-        Self::Connection(remote_error(&root.unwrap_or(why).to_string()))
+        let root = std::iter::successors(Some(why), |&cause| cause.source()).last().unwrap_or(why);
+        root.downcast_ref()
+            .cloned()
+            .unwrap_or_else(|| Self::Connection(remote_error(&root.to_string())))
     }
 }
 
@@ -245,7 +250,7 @@ impl Client {
     }
 
     async fn host(&self, url: &Url) -> Result<Arc<Host>, Error> {
-        self.profile.reach.check(url).map_err(|why| Error::Connection(why.to_owned()))?;
+        self.profile.reach.check(url).map_err(Error::NotAllowed)?;
         let origin = url.origin().ascii_serialization();
         let is_healthy = |host: &Host| host.stalls.load(Relaxed) < MAX_STALLS;
         if let Some((host, at)) = self.hosts.lock().get(&origin)

@@ -46,12 +46,14 @@ pub struct Problem {
     pub remedy: &'static str,
     /// Whether the service rejects the credentials.
     pub is_rejection: bool,
+    /// Whether the service asks for fewer requests.
+    pub is_throttled: bool,
 }
 
 impl Problem {
     /// A problem other than rejected credentials.
     pub fn new(scope: Scope, why: impl Into<String>, remedy: &'static str) -> Self {
-        Self { scope, why: why.into(), remedy, is_rejection: false }
+        Self { scope, why: why.into(), remedy, is_rejection: false, is_throttled: false }
     }
 
     /// With the remedy that an HTTP status suggests.
@@ -63,21 +65,28 @@ impl Problem {
             408 | 500.. => "The service is down or overloaded: check its log or status page",
             _ => "Check the URL and the settings, and the service's log",
         };
-        Self { is_rejection: matches!(status.as_u16(), 401 | 403), ..Self::new(scope, why, remedy) }
+        Self {
+            is_rejection: matches!(status.as_u16(), 401 | 403),
+            is_throttled: status == StatusCode::TOO_MANY_REQUESTS,
+            ..Self::new(scope, why, remedy)
+        }
     }
 }
 
 impl From<Error> for Problem {
     fn from(why: Error) -> Self {
-        let scope =
-            if matches!(why, Error::Connection(_)) { Scope::Service } else { Scope::Request };
+        let scope = match why {
+            Error::NotAllowed(why) => {
+                return Self::new(Scope::Service, why, "Correct the URL, or allow its address");
+            }
+            Error::Connection(_) => Scope::Service,
+            Error::Stall(_) | Error::TooLong(_) => Scope::Request,
+        };
         let why = why.to_string();
         let remedy = if why.contains("certificate") {
             "Renew the service's certificate, or add its CA to webhook_authorities"
         } else if why.contains("tunnel error") {
             "Allow this host at the proxy, and check the credentials in outbound_proxy"
-        } else if why.contains("webhook_networks") {
-            "Correct the URL, or allow its address"
         } else {
             "Check that the service runs, and this node's DNS, firewall and outbound_proxy"
         };

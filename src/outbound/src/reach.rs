@@ -118,7 +118,7 @@ impl Resolve for Resolver {
                 }
                 _ => "the host has only private addresses that are not allowed",
             };
-            Err(refusal.into())
+            Err(crate::Error::NotAllowed(refusal).into())
         })
     }
 }

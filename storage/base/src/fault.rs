@@ -37,6 +37,9 @@ pub enum Fault {
     /// What this node has is not what the others have, and perhaps of another past.
     #[error("{0}")]
     Foreign(String),
+    /// A comparison with other nodes has found a difference.
+    #[error("{1}")]
+    Diverged(Divergence, String),
     /// The engine below the cold tier reported an error.
     #[error("storage engine: {0}")]
     Engine(String),
@@ -48,11 +51,22 @@ pub enum Fault {
     Stopped(String),
 }
 
+/// How a node differs from others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Divergence {
+    /// Its leader has a different history.
+    Leader,
+    /// It leads, and a follower has a different history.
+    Follower,
+    /// A majority has applied the same entries, and has a different state. This counts as damage.
+    State,
+}
+
 impl Fault {
     /// Whether what lies on this node's disk is not what was written there: another try will not help, another node's copy
     /// will.
     pub fn is_damage(&self) -> bool {
-        matches!(self, Self::Corrupt(_))
+        matches!(self, Self::Corrupt(_) | Self::Diverged(Divergence::State, _))
     }
 
     /// Whether a write found the disk full. Another try helps once there is space.

@@ -23,5 +23,5 @@ mod buffers;
 mod fault;
 mod gather;
 
-pub use fault::Fault;
+pub use fault::{Divergence, Fault};
 pub use gather::Gather;

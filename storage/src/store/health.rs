@@ -4,7 +4,7 @@ use std::mem;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::Fault;
+use crate::{Divergence, Fault};
 
 /// The first fault, and whether a stop was requested.
 #[derive(Debug, Default)]
@@ -18,6 +18,8 @@ pub(crate) struct Health {
 pub(crate) enum Diagnosis {
     /// The files are corrupt.
     Damage,
+    /// This node differs from others.
+    Diverged(Divergence),
     /// The engine failed without giving a cause.
     Engine,
     /// Records contradict each other or a limit; the files may be intact.
@@ -59,6 +61,7 @@ impl Health {
     /// Records a fault; the first one stays.
     pub(super) fn fail(&self, fault: &Fault) {
         let diagnosis = match fault {
+            Fault::Diverged(divergence, _) => Diagnosis::Diverged(*divergence),
             fault if fault.is_damage() => Diagnosis::Damage,
             fault if fault.is_out_of_space() => Diagnosis::FullDisk,
             Fault::Engine(_) => Diagnosis::Engine,

@@ -5,6 +5,7 @@ use super::health::Diagnosis;
 use super::query::View;
 use super::records::State;
 use super::{Store, keys, recount};
+use crate::Divergence;
 use crate::Fault;
 use crate::cold::Cold;
 
@@ -59,14 +60,16 @@ impl Store {
     /// then read. A broken invariant counts only if the stored records differ from what the latest checkpoint wrote.
     pub fn damage(&self) -> Option<String> {
         match self.health.diagnosis()? {
-            Diagnosis::Damage => return self.fault().map(str::to_owned),
+            Diagnosis::Damage | Diagnosis::Diverged(Divergence::State) => {
+                return self.fault().map(str::to_owned);
+            }
             Diagnosis::Engine => {}
             Diagnosis::Invariant => {
                 if let Some(fault) = self.verify_checkpoint().err().filter(Fault::is_damage) {
                     return Some(fault.to_string());
                 }
             }
-            Diagnosis::FullDisk | Diagnosis::Other => return None,
+            Diagnosis::Diverged(_) | Diagnosis::FullDisk | Diagnosis::Other => return None,
         }
         let mut scrub = Scrub::default();
         while !scrub.has_ended() {

@@ -10,6 +10,7 @@ use super::health::Diagnosis;
 use super::lookup::Lookup as _;
 use super::query::View;
 use super::{Mark, Store, Times};
+use crate::Divergence;
 use crate::model::UserId;
 use crate::version;
 
@@ -27,6 +28,22 @@ impl Store {
     /// Whether a full disk is the [fault](Self::fault) that stopped the store.
     pub fn ran_out_of_space(&self) -> bool {
         self.health.diagnosis() == Some(Diagnosis::FullDisk)
+    }
+
+    /// Whether corruption is the [fault](Self::fault) that stopped the store. Unlike [`Self::damage`], it reads nothing.
+    pub fn met_corruption(&self) -> bool {
+        matches!(
+            self.health.diagnosis(),
+            Some(Diagnosis::Damage | Diagnosis::Diverged(Divergence::State))
+        )
+    }
+
+    /// How this node differs from others, if that is the [fault](Self::fault) that stopped the store.
+    pub fn divergence(&self) -> Option<Divergence> {
+        match self.health.diagnosis()? {
+            Diagnosis::Diverged(divergence) => Some(divergence),
+            _ => None,
+        }
     }
 
     /// A number that grows with each change of a [setting](crate::store::MetadataKey::Setting); `None` before version 6.

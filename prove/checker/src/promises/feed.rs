@@ -17,7 +17,7 @@ const GAP: &str = "feed skip";
 const DUPLICATE: &str = "told twice";
 /// A message that was sent and acknowledged after the first poll is missing once the feed is drained.
 const UNDELIVERED: &str = "untold write";
-/// The server rejected the consumer's feed position with HTTP 404.
+/// The server rejected the consumer's feed position with `not_found`.
 const RESUME_FAILED: &str = "lost place";
 
 /// The feed as one backend received it.
@@ -36,7 +36,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     let mut consumers: BTreeMap<u64, Consumer<'_>> = BTreeMap::new();
     let feed_polls = index.calls.iter().filter(|call| matches!(call.op, Op::Follow {}));
     for call in feed_polls {
-        if call.error.is_some_and(|error| error.contains("404")) {
+        if call.error == Some("not_found") {
             report.add(
                 GUARANTEE,
                 RESUME_FAILED,

@@ -47,7 +47,12 @@ async fn read_page(shared: &Shared, node: u64, last: bool) -> anyhow::Result<boo
     let page = match shared.cluster.get(node, &path).await {
         Ok(page) => page,
         Err(error) => {
-            shared.recorder.no_answer(ticket, &error.to_string());
+            let status = error.downcast_ref().and_then(reqwest::Error::status);
+            let why = match status {
+                Some(reqwest::StatusCode::NOT_FOUND) => "not_found".to_owned(),
+                _ => error.to_string(),
+            };
+            shared.recorder.no_answer(ticket, &why);
             return Err(error);
         }
     };

@@ -243,7 +243,9 @@ impl Log {
             let found = inner.index.find(start, end, max_bytes);
             found.into_iter().map(|found| inner.with_file(found)).collect()
         };
-        found.into_iter().map(|(found, file)| self.load(found, file)).collect()
+        let read: Result<_, Fault> =
+            found.into_iter().map(|(found, file)| self.load(found, file)).collect();
+        read.inspect_err(|fault| self.shared.inner.lock().met_corruption |= fault.is_damage())
     }
 
     fn load(&self, found: Found, file: Option<Arc<dyn DiskFile>>) -> Result<LogEntry, Fault> {
@@ -377,6 +379,8 @@ struct Inner {
     stopped: Option<String>,
     /// Whether that reason is a full disk.
     ran_out_of_space: bool,
+    /// Whether a read has found corruption.
+    met_corruption: bool,
     syncs: u64,
     written_bytes: u64,
 }
@@ -395,6 +399,7 @@ impl Shared {
             sealed_below: 0,
             stopped: None,
             ran_out_of_space: false,
+            met_corruption: false,
             syncs: 0,
             written_bytes: 0,
         };

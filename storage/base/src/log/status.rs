@@ -15,6 +15,11 @@ impl Log {
         self.shared.inner.lock().ran_out_of_space
     }
 
+    /// Whether a read has found corruption.
+    pub fn met_corruption(&self) -> bool {
+        self.shared.inner.lock().met_corruption
+    }
+
     /// Statistics for metrics.
     pub fn stats(&self) -> LogStats {
         self.shared.inner.lock().stats(self.segments.usual_bytes())
