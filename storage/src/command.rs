@@ -12,9 +12,11 @@ mod sending;
 mod batch;
 mod condition;
 mod outcome;
+mod cause;
 mod parts;
 
 pub use self::batch::{Batch, Forwarded, Pipelined};
+pub use self::cause::Cause;
 pub use self::condition::{Condition, Ground, Guarded, Privileged};
 pub use self::facts::Reach;
 pub(crate) use self::facts::check_extended;

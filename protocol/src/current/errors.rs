@@ -4,6 +4,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 pub use crate::wire::code::{CloseCode, ErrorCode};
+pub use crate::wire::reason::{Reason, ReasonValues};
 
 /// The `error` of an error envelope.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -11,7 +12,7 @@ pub use crate::wire::code::{CloseCode, ErrorCode};
 pub struct ErrorBody {
     /// What kind of failure.
     pub code: ErrorCode,
-    /// A human-readable description. It never quotes a message or a token.
+    /// An English description for developers, whose wording may change. It never quotes a message or a token.
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub message: String,
@@ -23,12 +24,39 @@ pub struct ErrorBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub retry_after_ms: Option<u64>,
+    /// The exact cause, if the code has several that a program or a person must tell apart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub reason: Option<Reason>,
+    /// The reason's values, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub values: Option<Box<ReasonValues>>,
 }
 
 impl ErrorBody {
     /// An error whose `retry` is the default for `code`.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), retry: code.retry(), retry_after_ms: None }
+        Self {
+            code,
+            message: message.into(),
+            retry: code.retry(),
+            retry_after_ms: None,
+            reason: None,
+            values: None,
+        }
+    }
+
+    /// Adds a reason.
+    #[must_use]
+    pub fn because(self, reason: Reason) -> Self {
+        Self { reason: Some(reason), ..self }
+    }
+
+    /// Adds the reason's values.
+    #[must_use]
+    pub fn with_values(self, values: ReasonValues) -> Self {
+        Self { values: Some(Box::new(values)), ..self }
     }
 
     /// Adds a retry delay.

@@ -4,6 +4,7 @@ pub mod limits;
 #[cfg(feature = "schema")]
 pub(crate) mod schema;
 pub(crate) mod code;
+pub(crate) mod reason;
 pub(crate) mod value;
 pub(crate) mod fields;
 pub(crate) mod request;

@@ -11,7 +11,9 @@ use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use bytes::{Bytes, BytesMut};
-use roost_protocol::{Encoding, Frame, Framing, Operation as _, Push, Request, RequestKind};
+use roost_protocol::{
+    Encoding, ErrorCode, Frame, Framing, Operation as _, Push, Reason, Request, RequestKind,
+};
 
 pub(crate) const ENCODINGS: [Encoding; 2] = [Encoding::Json, Encoding::MessagePack];
 
@@ -129,5 +131,18 @@ fn fields_without_a_vector_keep_their_bytes() {
         let [written, packed] = ENCODINGS.map(|encoding| request_bytes(encoding, &request));
         assert_eq!(written, json);
         assert_eq!(Encoding::MessagePack.read_request(&packed), Ok(request));
+    }
+}
+
+#[test]
+fn an_error_with_a_reason_of_a_later_version_keeps_its_code() {
+    let error =
+        serde_json::json!({ "code": "forbidden", "reason": "teapot", "values": { "cups": [2] } });
+    let envelope = serde_json::json!({ "id": 7, "error": error });
+    let encoded = [serde_json::to_vec(&envelope).unwrap(), rmp_serde::to_vec(&envelope).unwrap()];
+    for (encoding, bytes) in ENCODINGS.into_iter().zip(encoded) {
+        let read = encoding.read_frame(&bytes, &|_| None);
+        let Ok(Some(Frame::Outcome(7, Err(error)))) = read else { panic!("{read:?}") };
+        assert_eq!((error.code, error.reason), (ErrorCode::Forbidden, Some(Reason::Other)));
     }
 }

@@ -1,12 +1,15 @@
-//! Renders `docs/reference/errors.md` from the error codes, the close codes and the exit statuses.
+//! Renders `docs/reference/errors.md` from the error codes, the reasons, the close codes and the exit statuses.
 
-use roost_protocol::{CloseCode, ErrorCode};
+use roost_protocol::{CloseCode, ErrorCode, Reason};
 use roost_reference::{check, table};
 
 use crate::cli::reference::{exit_status, exit_statuses};
 
 /// Doc comments do not exist at run time, so they are read from the source.
-const SOURCE: &str = include_str!("../../../protocol/src/wire/code.rs");
+const SOURCE: &str = concat!(
+    include_str!("../../../protocol/src/wire/code.rs"),
+    include_str!("../../../protocol/src/wire/reason.rs")
+);
 
 const ERROR_CODES: &str = "\
 # Error reference
@@ -16,6 +19,11 @@ const ERROR_CODES: &str = "\
 A failed request returns one of these codes, on every transport. *Retry* says whether the same request may succeed later.
 *HTTP status* is the usual one; some errors have a more specific status, such as 405 for a wrong method. *Exit status* is that
 of a command that fails with the code. The [protocol](../protocol.md#errors-and-retries) explains how to retry safely.";
+
+const REASONS: &str = "\
+## Reasons
+
+Some errors also have a `reason`, and some reasons have `values`. Without a reason that you know, use the code.";
 
 const CLOSE_CODES: &str = "\
 ## Close codes
@@ -61,6 +69,11 @@ fn errors_reference_page_is_current() {
             meaning("error_codes", &format!("{code:?}")),
         ]);
     }
+    let mut reasons = Vec::new();
+    for &reason in Reason::ALL {
+        reasons
+            .push([format!("`{}`", reason.as_str()), meaning("reasons", &format!("{reason:?}"))]);
+    }
     let mut closes = Vec::new();
     for &code in CloseCode::ALL {
         closes.push([
@@ -73,6 +86,8 @@ fn errors_reference_page_is_current() {
     let blocks = [
         ERROR_CODES.to_owned(),
         table(["Code", "Retry", "HTTP status", "Exit status", "Meaning"], &errors),
+        REASONS.to_owned(),
+        table(["Reason", "Meaning"], &reasons),
         CLOSE_CODES.to_owned(),
         table(["Number", "Text", "Reconnect", "Meaning"], &closes),
         EXIT_STATUSES.to_owned(),

@@ -2,9 +2,9 @@
 
 use roost_cluster::SubmitError;
 use roost_config::quote::abridge;
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, Reason, ReasonValues, build};
 use roost_storage::Fault;
-use roost_storage::command::Rejection;
+use roost_storage::command::{Cause, Rejection};
 
 /// How long a client should wait before it tries again at an overloaded node, in milliseconds.
 pub const OVERLOADED_RETRY_MS: u64 = 500;
@@ -20,6 +20,13 @@ pub fn error(code: ErrorCode, message: impl Into<String>) -> ErrorBody {
 /// A `bad_request`.
 pub fn bad_request(message: impl Into<String>) -> ErrorBody {
     error(ErrorCode::BadRequest, message)
+}
+
+/// A `rate_limited` at one of a user's limits. The SDKs of 0.1.5 read the limit's name from the start of the message.
+pub(crate) fn limit_reached(limit: &str, explanation: &str) -> ErrorBody {
+    error(ErrorCode::RateLimited, format!("{limit}: {explanation}"))
+        .because(Reason::LimitReached)
+        .with_values(build!(ReasonValues { limit: Some(limit.to_owned()) }))
 }
 
 /// The error for a backend that requests a connection-only operation.
@@ -59,7 +66,9 @@ fn rejected(rejection: &Rejection) -> ErrorBody {
         Rejection::Forbidden(_) => ErrorCode::Forbidden,
         // Not `rate_limited`, at which an outbox would hold back the user's other conversations.
         Rejection::TooSoon(ms) => {
-            return error(ErrorCode::Forbidden, rejection.to_string()).after_ms(*ms);
+            return error(ErrorCode::Forbidden, rejection.to_string())
+                .because(Reason::SlowMode)
+                .after_ms(*ms);
         }
         Rejection::Outdated => ErrorCode::AlreadyExists,
         Rejection::NotAMember => ErrorCode::NotAMember,
@@ -69,7 +78,13 @@ fn rejected(rejection: &Rejection) -> ErrorBody {
         Rejection::NotYet(_) | Rejection::Changed => ErrorCode::NotAvailable,
         Rejection::Blocked(_) => ErrorCode::Blocked,
     };
-    error(code, rejection.to_string())
+    let reason = rejection.cause().map(|cause| match cause {
+        Cause::Stopped => Reason::ReplyStopped,
+        Cause::Muted => Reason::Muted,
+        Cause::Banned => Reason::Banned,
+        Cause::OverQuota => Reason::OverQuota,
+    });
+    ErrorBody { reason, ..error(code, rejection.to_string()) }
 }
 
 /// Logs a store fault, and returns a generic error. The node stops by itself.

@@ -8,7 +8,7 @@ use roost_api::pages::WebPage;
 use roost_api::sign_in::{SignInProvider, SignedIn};
 use roost_config::auth::{Provenance, SignInMethod};
 use roost_config::quote::excerpt;
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, Reason};
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::users::SignInChange;
 use serde_json::{Map, Value};
@@ -64,7 +64,8 @@ pub(super) fn check_groups(
             ErrorCode::Forbidden,
             &format!("the account \"{sub}\" has no claim `{name}`: {cause}"),
             &advice,
-        ));
+        )
+        .because(Reason::ClaimMissing));
     };
     let groups = groups.as_array().map_or(std::slice::from_ref(groups), Vec::as_slice);
     if groups.iter().any(|group| allowed.iter().any(|it| group == it)) {
@@ -74,7 +75,7 @@ pub(super) fn check_groups(
         "the account \"{sub}\" is in none of {allowed:?}; its `{name}` has {}",
         excerpt(&Value::from(groups).to_string())
     );
-    Err(refuse(ErrorCode::Forbidden, &why, NOT_ADMITTED))
+    Err(refuse(ErrorCode::Forbidden, &why, NOT_ADMITTED).because(Reason::NotAdmitted))
 }
 
 /// The user ID for an account's first sign-in.
@@ -91,6 +92,7 @@ fn proposed_user(
         let advice =
             format!("The sign-in service did not send a usable `{name}`. Tell your administrator.");
         refuse(ErrorCode::Forbidden, &format!("the claim `{name}` {problem}"), &advice)
+            .because(Reason::ClaimMissing)
     };
     let is_unverified = |value: &Value| *value == false || *value == "false";
     if name == "email" && claims.get("email_verified").is_some_and(is_unverified) {
@@ -137,6 +139,7 @@ async fn user_of(
             &binding::refusal(sub, &user, &format!("{spelled}{problem}")),
             TAKEN,
         )
+        .because(Reason::UserTaken)
     };
     if let Some(problem) = standing.obstacle {
         return Err(taken(problem));

@@ -12,7 +12,7 @@ use roost_api::sign_in::{
 use roost_config::auth::{LEEWAY_MS, Provenance, Rights, SignInMethod};
 use roost_config::quote::excerpt;
 use roost_protocol::limits::MAX_NAME_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, Reason};
 use roost_storage::model::{DeviceId, UserId};
 
 use super::record::{self, Open, Record};
@@ -286,7 +286,7 @@ pub(super) async fn redeem(
 ) -> Result<SignedIn, ErrorBody> {
     let ended = |why: &str| {
         let advice = "This invitation was already used, or has ended. Ask for a new one.";
-        refuse(ErrorCode::Unauthorized, why, advice)
+        refuse(ErrorCode::Unauthorized, why, advice).because(Reason::InvitationEnded)
     };
     let user = secret.split_once('.').and_then(|(user, _)| URL_SAFE_NO_PAD.decode(user).ok());
     let user = user.and_then(|bytes| user_id(std::str::from_utf8(&bytes).ok()?).ok());

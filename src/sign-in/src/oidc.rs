@@ -8,7 +8,7 @@ use roost_api::sign_in::{NewSignIn, SignInProvider, StartedSignIn};
 use roost_config::auth::{ExpectedIdToken, verify_id_token};
 use roost_config::quote::excerpt;
 use roost_outbound::{Client, Profile, get, post};
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, Reason};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use tokio::time::timeout;
@@ -116,6 +116,7 @@ pub(super) fn provider_of(
             ErrorCode::NotFound,
             "This page has no sign-in service. Ask your administrator for a link.",
         )
+        .because(Reason::NoProvider)
     })
 }
 
@@ -163,12 +164,16 @@ pub(super) async fn claims(
         let _permit = service.sign_ins.provider_calls.acquire().await;
         redeem(service, provider_of(stored, returned.page)?, returned).await
     };
-    let late = |_| refuse(ErrorCode::NotAvailable, "the provider took too long", TRY_LATER);
+    let late = |_| unavailable("the provider took too long");
     timeout(TIMEOUT, calls).await.map_err(late)?
 }
 
 fn invalid(why: &str) -> ErrorBody {
-    refuse(ErrorCode::Unauthorized, why, START_AGAIN)
+    refuse(ErrorCode::Unauthorized, why, START_AGAIN).because(Reason::SignInUnconfirmed)
+}
+
+fn unavailable(why: &str) -> ErrorBody {
+    refuse(ErrorCode::NotAvailable, why, TRY_LATER).because(Reason::ProviderUnavailable)
 }
 
 async fn redeem(
@@ -231,14 +236,13 @@ async fn redeem(
 }
 
 async fn call(http: &Client, what: &str, request: RequestBuilder) -> Result<Value, ErrorBody> {
-    let unavailable = |why: String| refuse(ErrorCode::NotAvailable, &why, TRY_LATER);
     let answer = outbound::ask(http, request.header("accept", "application/json")).await;
     let Answer { status, json, .. } =
-        answer.map_err(|why| unavailable(format!("{what} does not respond: {why}")))?;
+        answer.map_err(|why| unavailable(&format!("{what} does not respond: {why}")))?;
     let why = || format!("{what} returned {status} {}", error_code(&json["error"]));
     match status.as_u16() {
         200 => Ok(json),
-        429 | 500.. => Err(unavailable(why())),
+        429 | 500.. => Err(unavailable(&why())),
         _ => Err(invalid(why().trim_end())),
     }
 }

@@ -4,7 +4,7 @@ use roost_api::Deleted;
 use roost_api::sign_in::{OwnDevice, OwnDevices, SignedIn};
 use roost_api::users::MAX_TOKEN_TTL_S;
 use roost_config::auth::{Grant, Identity, KeyError, Provenance, Rights, SignInMethod};
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, Reason};
 use roost_storage::command::Command;
 use roost_storage::devices::DeviceKind;
 use roost_storage::model::{DeviceId, UserId};
@@ -54,7 +54,8 @@ pub(super) fn check_access(
                 ErrorCode::Forbidden,
                 &why,
                 "Your access has ended. Ask your administrator for help.",
-            ))
+            )
+            .because(Reason::AccessEnded))
         }
         checked => checked.map(|()| lease),
     }

@@ -10,7 +10,7 @@ use cbc::cipher::{BlockDecryptMut as _, KeyIvInit as _};
 use data_encoding::HEXLOWER;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use roost_api::wechat::WeChatQuery;
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, Reason};
 use subtle::ConstantTimeEq as _;
 
 use super::account::Account;
@@ -21,7 +21,6 @@ use crate::needs::errors::{bad_request, error};
 const SKEW_S: u64 = 5 * 60;
 /// Plaintext is padded to a multiple of this, which is twice the cipher's block.
 const PADDED_TO: usize = 32;
-const WRONG_SIGNATURE: &str = "the signature is wrong: check the token";
 
 /// The key that an EncodingAESKey stands for. WeChat draws its 43 characters freely, so the last one has spare bits.
 pub(super) fn key(text: &str) -> Option<[u8; 32]> {
@@ -53,7 +52,9 @@ fn verify(
     let expected =
         HEXLOWER.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, parts.concat().as_bytes()).as_ref());
     if !bool::from(expected.as_bytes().ct_eq(signature.unwrap_or_default().as_bytes())) {
-        return Err(forbidden(WRONG_SIGNATURE));
+        return Err(
+            forbidden("the signature is wrong: check the token").because(Reason::WrongSignature)
+        );
     }
     if !timestamp.parse::<u64>().is_ok_and(|at_s| at_s.abs_diff(now_ms / 1_000) < SKEW_S) {
         return Err(forbidden("the timestamp is five minutes or more off this node's clock"));
@@ -98,7 +99,7 @@ pub(super) fn open(
 
 /// Whether a callback that was refused after [`open`] saw it had passed a check of its signature.
 pub(super) fn was_signed(query: &WeChatQuery, body: &[u8], why: &ErrorBody) -> bool {
-    why.message != WRONG_SIGNATURE
+    why.reason != Some(Reason::WrongSignature)
         && (query.signature.is_some()
             || Fields::parse(body).is_ok_and(|it| it.text("Encrypt").is_some()))
 }

@@ -100,9 +100,7 @@ pub(crate) fn begin(
     let quota = tx.file_metadata(&keys::quota(owner))?.unwrap_or(quota);
     let used_bytes = tx.usage(Some(owner))?.charged();
     if used_bytes + file.size + FILE_OVERHEAD_BYTES > quota {
-        let why =
-            format!("`size`: this user's files take {used_bytes} of a quota of {quota} bytes");
-        return Err(Rejection::TooLarge(why).into());
+        return Err(Rejection::over_quota(used_bytes, quota).into());
     }
     if let Some(id) = file.thumbnail {
         let thumbnail = holders::require_attachable(tx, Some(owner), &FileRef { id, from: None })?;

@@ -87,7 +87,7 @@ fn admit(
     if !tx.before(version::METADATA)
         && let Some(user) = tx.banned(conversation)?.intersection(new).next()
     {
-        return Err(forbidden(&format!("{user} is banned from this conversation")));
+        return Err(Rejection::banned(user).into());
     }
     let others = ensure_capacity(tx, (conversation, head), new)?;
     // This check can fail only under version 1, which has no streams.

@@ -116,7 +116,7 @@ pub(crate) trait Rights: Metadata + Direct {
             return Ok(Some(Rejection::Blocked(other.clone())));
         }
         let is_muted = self.muted_until_ms(id, user)? > now_ms;
-        Ok(is_muted.then(|| Rejection::Forbidden("muted by who runs this conversation".to_owned())))
+        Ok(is_muted.then(Rejection::muted))
     }
 
     /// The newest message that is hidden from a member: it is from before the member joined, or was cleared.

@@ -11,7 +11,7 @@ use super::limits::MAX_BODY_BYTES;
 use super::model::{Amendment, Change, Message};
 use super::revise::require_visible_message;
 use super::send::check_message_data;
-use super::stops::{StreamingEnd, is_stopped, may_stop, was_stopped};
+use super::stops::{StreamingEnd, is_stopped, may_stop};
 use super::{conflicts, keys, regeneration};
 use crate::command::{Fingerprint, Rejection, Reply};
 use crate::members::rights::{
@@ -168,7 +168,7 @@ pub(super) fn edit(
     let extends_text = body.as_ref().is_none_or(|body| body.starts_with(&old.body));
     // A stop also blocks a backend from appending, since it may be the streaming writer. It can still replace the text.
     if is_stopped && body.is_some() && (user.is_some() || extends_text && !is_final) {
-        return Err(was_stopped().into());
+        return Err(Rejection::stopped().into());
     }
     let is_repeated_stop = is_stopped && body.is_none() && data.is_none();
     let is_replaced = (replaces_shown || !extends_text) && !tx.before(version::STOPS);

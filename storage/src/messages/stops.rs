@@ -40,10 +40,6 @@ impl StreamingEnd {
     }
 }
 
-pub(super) fn was_stopped() -> Rejection {
-    Rejection::Forbidden("this reply was stopped".to_owned())
-}
-
 pub(crate) fn is_stopped(
     store: &impl Lookup,
     id: &ConversationId,
@@ -115,7 +111,7 @@ impl View<'_> {
     ) -> Result<Option<Rejection>, Fault> {
         Ok(match message.progress() {
             Progress::Streaming => None,
-            _ if is_stopped(self, id, message)? => Some(was_stopped()),
+            _ if is_stopped(self, id, message)? => Some(Rejection::stopped()),
             _ => Some(Rejection::BadRequest("this message is not streaming".to_owned())),
         })
     }

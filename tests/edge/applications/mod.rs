@@ -4,6 +4,7 @@ mod back_ends;
 mod conversations;
 mod filtered_streams;
 mod governance;
+mod reasons;
 mod reports;
 mod signals;
 mod stops;

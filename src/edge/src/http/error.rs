@@ -1,4 +1,4 @@
-//! Errors as JSON: `{"error": {"code", "message", "retry"}}`, with the fitting status.
+//! Errors as JSON: `{"error": {"code", "message", "retry", …}}`, with the fitting status.
 
 use axum::Json;
 use axum::http::header::{CONNECTION, RETRY_AFTER, WWW_AUTHENTICATE};

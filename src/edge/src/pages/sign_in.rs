@@ -37,7 +37,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .errors(&[404, 429, 503]),
         post(SIGN_IN_PATH, "signIn", sign_in)
             .summary("Exchange a provider's code or an invitation for a token")
-            .details("An error's `message` is meant for the person, and the node's log has the cause.")
+            .details("An error's `reason` says what to tell the person, and the node's log has the cause.")
             .ok(200, "The user and the token")
             .errors(&[401, 403, 404, 429, 503]),
         post(RENEWAL_PATH, "renewSignIn", bind!(sign_in.renew_sign_in(&by)))

@@ -8,7 +8,7 @@ use futures_util::stream::{BoxStream, StreamExt as _};
 use roost_api::files::NewFile;
 use roost_cluster::{FileError, FileWriter, SubmitError};
 use roost_config::auth::Rights;
-use roost_protocol::{self as protocol, ErrorBody, ErrorCode};
+use roost_protocol::{self as protocol, ErrorBody, ErrorCode, Reason, ReasonValues, build};
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::files::{
     Attachment, FileCommand, FileId, FileRecord, Keeping, MAX_FILE_NAME_BYTES, MAX_PART_BYTES,
@@ -261,11 +261,14 @@ impl Service {
     fn validate(&self, request: NewFile, is_resumable: bool) -> Result<Upload, ErrorBody> {
         let max = self.options.max_file_bytes;
         if max == 0 {
-            return Err(error(ErrorCode::Forbidden, "uploads are turned off (max_file_size)"));
+            return Err(error(ErrorCode::Forbidden, "uploads are turned off (max_file_size)")
+                .because(Reason::UploadsOff));
         }
         let size = request.size.ok_or_else(|| bad_request("the file's length is missing"))?;
         if size > max {
-            return Err(error(ErrorCode::TooLarge, format!("the file is longer than {max} bytes")));
+            return Err(error(ErrorCode::TooLarge, format!("the file is longer than {max} bytes"))
+                .because(Reason::FileTooLarge)
+                .with_values(build!(ReasonValues { max_bytes: Some(max) })));
         }
         check_text("name", request.name.as_deref(), MAX_FILE_NAME_BYTES)?;
         check_text("content_type", request.content_type.as_deref(), MAX_CONTENT_TYPE_BYTES)?;

@@ -5,7 +5,7 @@
 
 use roost_api::files::{FileUrls, WantedUrls};
 use roost_config::auth::{self, Identity, Issuer, KeyHash, Rights};
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{ErrorBody, ErrorCode, Reason};
 use roost_storage::model::{DeviceId, SettingId, UserId};
 use roost_storage::store::{MetadataKey, View};
 use roost_storage::{Fault, version};
@@ -125,7 +125,8 @@ impl Service {
         grant: &str,
     ) -> Result<(Download, Lease), ErrorBody> {
         let forbidden = |why: &str| error(ErrorCode::Forbidden, why);
-        let invalid = || forbidden("this URL's signature is invalid");
+        let invalid =
+            || forbidden("this URL's signature is invalid").because(Reason::WrongSignature);
         self.check_fit()?;
         // First, since another node may have created the key a moment ago.
         self.read_barrier().await?;

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use roost_api::filter::{FilterKind as Kind, Otherwise};
 use roost_config::quote::{remote_error, truncate};
 use roost_outbound::{Monitor, Problem, Scope};
-use roost_protocol::{CompactString, ErrorBody, ErrorCode};
+use roost_protocol::{CompactString, ErrorBody, ErrorCode, Reason};
 use roost_storage::messages::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, Message};
 use roost_storage::model::{ConversationId, SettingId, UserId};
 use roost_storage::store::MetadataKey;
@@ -40,8 +40,6 @@ use crate::webhooks::call::{Call, Caller};
 const FAILURE_THRESHOLD: usize = 5;
 /// How long the breaker stays open before a probe.
 const COOLDOWN: Duration = Duration::from_secs(5);
-/// The error prefix when the filter throttles a call.
-const THROTTLED: &str = "the endpoint returned 429";
 /// Maximum concurrent calls per node. Further calls count as unanswered.
 const MAX_CALLS: usize = 1_024;
 /// Response fields with which a filter may try to rewrite content other than a message.
@@ -119,10 +117,6 @@ impl CallStatus {
     fn record_result(&mut self, user: &UserId, failure: Option<&String>) {
         let Some(why) = failure else { return *self = Self::default() };
         self.error = Some(why.clone());
-        // A filter that throttles is up and delays nobody, and another user's traffic may be the cause.
-        if why.starts_with(THROTTLED) {
-            return;
-        }
         if self.failures.len() < FAILURE_THRESHOLD {
             *self.failures.entry(user.clone()).or_default() += 1;
         }
@@ -205,11 +199,13 @@ impl Filter {
         let problem =
             response.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
         self.monitor.request("", problem);
+        let is_throttled = response.as_ref().is_err_and(|problem| problem.is_throttled);
         let response = response.map_err(|problem| problem.why);
         let mut status = self.status.lock();
         match response.as_ref().err() {
             // A filter that understands only messages must keep getting those, so other kinds do not open the breaker.
-            Some(why) if !kind.has_body() => status.error = Some(why.clone()),
+            // A filter that throttles is up and delays nobody, and another user's traffic may be the cause.
+            Some(why) if !kind.has_body() || is_throttled => status.error = Some(why.clone()),
             failure => status.record_result(sender, failure),
         }
         drop(status);
@@ -348,7 +344,7 @@ fn parse_verdict(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, 
             return Err(invalid("its `code` is not a protocol error code"));
         }
         let reason = truncate(&message, MAX_FILTER_REASON_BYTES);
-        return Ok(Verdict::Refuse(ErrorBody::new(code, reason)));
+        return Ok(Verdict::Refuse(ErrorBody::new(code, reason).because(Reason::Filtered)));
     }
     if wants_change || is_denied {
         // What cannot be rewritten is rejected instead.
@@ -403,7 +399,7 @@ mod tests {
         ] {
             assert_eq!(
                 parse_verdict(answer.as_bytes()),
-                Ok(Verdict::Refuse(error(code, "no links")))
+                Ok(Verdict::Refuse(error(code, "no links").because(Reason::Filtered)))
             );
         }
         for denied in [r#"{"allow": false}"#, r#"{"ok": false, "error": "spam"}"#] {

@@ -16,7 +16,7 @@ use roost_api::policies::DEFAULT_BYTES_PER_DAY;
 use roost_api::usage::UserLimits;
 use roost_cluster::{DiskSpace, jobs};
 use roost_config::limits::DEFAULT_FILE_QUOTA_BYTES;
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::ErrorBody;
 use roost_storage::Fault;
 use roost_storage::model::{SettingId, UserId};
 use roost_storage::store::{MetadataKey, View};
@@ -25,7 +25,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::Notify;
 
 use crate::Service;
-use crate::errors::error;
+use crate::errors::limit_reached;
 use crate::settings::active::Active;
 use crate::settings::change::change;
 
@@ -159,8 +159,8 @@ impl Service {
     ) -> Result<(), ErrorBody> {
         match limits.user_bytes_per_day.zip(self.shared_disk()) {
             Some((daily, disk)) if self.is_over_share(user, &self.settings.get(), disk, daily) => {
-                let message = "disk_share: this user has stored too large a share of the disk; delete files, or try again later";
-                Err(error(ErrorCode::RateLimited, message).after_ms(UPLOAD_RETRY_MS))
+                let message = "this user has stored too large a share of the disk; delete files, or try again later";
+                Err(limit_reached("disk_share", message).after_ms(UPLOAD_RETRY_MS))
             }
             _ => Ok(()),
         }

@@ -11,7 +11,7 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
 use tokio::time::Instant;
 
-use crate::errors::error;
+use crate::errors::{error, limit_reached};
 use crate::limits::{
     DEVICE_LINKS_PER_MINUTE, FILTERED_PIECES_PER_SECOND, SEARCHES_PER_MINUTE, SIGN_INS_PER_MINUTE,
     SIGNALS_PER_MINUTE,
@@ -311,17 +311,16 @@ impl RateLimiters {
     }
 }
 
-/// Clients rely on the message beginning with the limit's name and a colon.
 fn exceeded(name: &str, rate: Rate, wait: Duration) -> ErrorBody {
     let wait_ms = wait.as_millis() as u64 + 1;
     let message = format!(
-        "{name}: per-user rate limit exceeded ({} a {}{}); try again in {}",
+        "per-user rate limit exceeded ({} a {}{}); try again in {}",
         rate.amount,
         if rate.period == DAY { "day" } else { "minute" },
         if rate.amount < rate.limit { ", by this user's share of the disk" } else { "" },
         humantime::format_duration(Duration::from_secs(wait_ms.div_ceil(1_000)))
     );
-    error(ErrorCode::RateLimited, message).after_ms(wait_ms)
+    limit_reached(name, &message).after_ms(wait_ms)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use roost_cluster::host;
 use roost_protocol::limits::{DEFAULT_SEARCH_HITS, MAX_SEARCH_BYTES, MAX_SEARCH_HITS};
 use roost_protocol::size::MAX_PAGE_BYTES;
 use roost_protocol::{
-    ErrorBody, ErrorCode, FileHit, Search, SearchHit, SearchPage, format_compact,
+    ErrorBody, ErrorCode, FileHit, Reason, Search, SearchHit, SearchPage, format_compact,
 };
 use roost_search::limits::MAX_LAG;
 use roost_search::{FindError, Hit, Index, Query, QueryError, Request};
@@ -116,14 +116,15 @@ fn validate(params: &Search) -> Result<Request, ErrorBody> {
     let mut request = Request::new(query, limit, 0);
     request.times = params.from_ms.unwrap_or(0)..=params.to_ms.unwrap_or(u64::MAX);
     if request.times.is_empty() {
-        return Err(bad_request("`from_ms` must not be after `to_ms`"));
+        return Err(bad_request("`from_ms` must not be after `to_ms`").because(Reason::SearchDates));
     }
     let after = params.after.as_deref().map(str::parse).transpose();
     request.after =
         after.map_err(|()| bad_request("`after` must be the `next` value of a previous page"))?;
     request.conversation =
         field("conversation", params.conversation.as_deref().map(conversation_id).transpose())?;
-    request.sender = field("sender", params.sender.as_deref().map(user_id).transpose())?;
+    request.sender = field("sender", params.sender.as_deref().map(user_id).transpose())
+        .map_err(|why| why.because(Reason::SearchSender))?;
     Ok(request)
 }
 
@@ -194,7 +195,12 @@ fn search_error(why: FindError) -> ErrorBody {
         FindError::Query(why @ QueryError::TooManyTerms) => {
             error(ErrorCode::TooLarge, why.to_string())
         }
-        FindError::Query(why) => bad_request(why.to_string()),
+        FindError::Query(why @ QueryError::Empty) => {
+            bad_request(why.to_string()).because(Reason::SearchNoWord)
+        }
+        FindError::Query(why @ (QueryError::ShortPrefix | QueryError::CommonPrefix)) => {
+            bad_request(why.to_string()).because(Reason::SearchShortPrefix)
+        }
         FindError::Installing => error(ErrorCode::NotAvailable, why.to_string()),
         FindError::Failed(roost_search::Error::Store(why)) => fault(&why),
         FindError::Failed(_) => error(ErrorCode::Internal, "the search failed"),

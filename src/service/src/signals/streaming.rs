@@ -3,7 +3,7 @@
 
 use roost_cluster::TextRequest;
 use roost_protocol::limits::MAX_BODY_BYTES;
-use roost_protocol::{Append, Appended, ErrorBody, ErrorCode, Partial, PartialText, build};
+use roost_protocol::{Append, Appended, ErrorBody, ErrorCode, Partial, PartialText, Reason, build};
 use roost_storage::Fault;
 use roost_storage::messages::{Message, Progress};
 use roost_storage::model::UserId;
@@ -58,7 +58,8 @@ async fn appendable_message(
                 Err(error(
                     ErrorCode::Forbidden,
                     "this reply was restarted: a piece needs its `edited_at_ms`",
-                ))
+                )
+                .because(Reason::ReplyRestarted))
             }
             Ok(message) => view
                 .why_not_streaming(&key.0, &message)?
