@@ -94,7 +94,8 @@ export class Api {
 
   /** @param {string} method @param {string} path @param {unknown} [body] @param {Tag} [tag] */
   async #requestWithFailover(method, path, body, tag) {
-    let failure = new ApiError('not_available', 'no node answers')
+    const untried = new ApiError('not_available', 'no node answers')
+    let failure = untried
     let outcomeUnknown = false
     const rank = (/** @type {string} */ origin) => Number(this.unreachable.has(origin))
     for (const origin of [...this.#origins].sort((a, b) => rank(a) - rank(b))) {
@@ -113,7 +114,7 @@ export class Api {
         if (outcomeUnknown && method === 'DELETE' && error.status === 404) return {}
         if (error.status && error.status !== 503) throw error
         outcomeUnknown ||= !error.status
-        if (error.status || failure.message === 'no node answers') failure = error
+        if (error.status || failure === untried) failure = error
       }
     }
     throw failure

@@ -82,8 +82,8 @@ export const notFoundNotice = (id, hint) =>
 
 /** @param {any} error @param {() => void} [retry] */
 export function errorNotice(error, retry) {
-  // These codes have several causes, such as an upgrade that is not complete.
-  const detail = error?.status && ['not_available', 'forbidden'].includes(error.code) && ` (${error.message})`
+  // An operator needs the node's own message too, which names the setting or field.
+  const detail = error?.status && error.message && el('span', { lang: 'en' }, ` (${error.message})`)
   const note = el('div', { class: 'note bad trouble', role: 'alert' }, el('p', {}, explain(error), detail))
   if (retry)
     note.append(el('button', { class: 'button small', type: 'button', onclick: retry }, say('again')))

@@ -231,7 +231,10 @@ const EN = {
   e_webhook_exists: 'A webhook with this ID already exists.',
   e_dot_id:
     'A browser cannot address the IDs “.” and “..”. Use the HTTP API, such as with curl --path-as-is.',
-  e_other: 'The node refused: {message}',
+  e_bad_request: 'The node refused this input.',
+  e_not_found: 'This does not exist.',
+  e_too_large: 'This exceeds a limit.',
+  e_other: 'That did not work.',
 }
 
 /** @type {typeof EN} */
@@ -449,7 +452,10 @@ const ZH = {
   e_forbidden: '此令牌无权执行该操作。',
   e_webhook_exists: '已存在此 ID 的 Webhook。',
   e_dot_id: '浏览器无法访问 ID“.”和“..”。请使用 HTTP API，例如 curl --path-as-is。',
-  e_other: '节点拒绝：{message}',
+  e_bad_request: '节点拒绝了此输入。',
+  e_not_found: '该对象不存在。',
+  e_too_large: '超出限制。',
+  e_other: '操作未成功。',
 }
 
 export const { say } = words(EN, ZH)
@@ -492,5 +498,6 @@ export function duration(seconds) {
 /** The user-facing text for an error. @param {any} error */
 export function explain(error) {
   const known = /** @type {keyof typeof EN} */ (`e_${error?.code}`)
-  return known in EN ? say(known) : say('e_other', { message: error?.message ?? String(error) })
+  if (known in EN) return say(known)
+  return error?.status ? say('e_other') : (error?.message ?? String(error))
 }

@@ -18,9 +18,7 @@ export async function openPhone({ name, token }) {
       el('pre', { class: 'code' }, 'roost serve --listen 0.0.0.0:7070'),
     )
   } else if (!response?.ok) {
-    const { error } = (await response?.json().catch(() => undefined)) ?? {}
-    const why = error?.message ?? response?.statusText ?? say('unreachable')
-    content.append(el('p', { class: 'note bad' }, say('phoneFailed', { why })))
+    content.append(el('p', { class: 'note bad' }, say(response ? 'phoneFailed' : 'unreachable')))
   } else {
     const { url, qr } = await response.json()
     const link = el('input', { class: 'field code', readOnly: true, value: url })

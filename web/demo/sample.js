@@ -25,8 +25,8 @@ export function sampleButton(ada, bo) {
   button.onclick = async () => {
     if (button.ariaDisabled) return
     button.ariaDisabled = 'true'
-    await write(ada, bo).catch(({ message }) => {
-      label.textContent = button.ariaLabel = say('sampleFailed', { why: message })
+    await write(ada, bo).catch(() => {
+      label.textContent = button.ariaLabel = say('sampleFailed')
     })
     button.ariaDisabled = null
   }

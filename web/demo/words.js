@@ -19,7 +19,7 @@ const en = {
   byPage: 'Written by this page',
 
   sample: 'Show a sample conversation',
-  sampleFailed: 'Try the sample again ({why})',
+  sampleFailed: 'Try the sample again',
   sampleGroup: 'Weekend hike',
   sampleQuestion: 'Saturday it is. Who can drive?',
   sampleOffer: 'I have three free seats',
@@ -34,7 +34,7 @@ const en = {
   phoneLink: 'Or open this link on the phone',
   phoneClosed:
     'This node listens on this machine only, so a phone cannot reach it. Start it like this, then try again:',
-  phoneFailed: 'Could not create a link: {why}',
+  phoneFailed: 'Could not create a link. Try again.',
 
   nodes: 'Nodes',
   nodesHow: 'Each bird sits on the node that it is connected to. Kill any node, even the leader.',
@@ -89,7 +89,7 @@ const zh = {
   byPage: '由本页面撰写',
 
   sample: '显示示例对话',
-  sampleFailed: '重试示例（{why}）',
+  sampleFailed: '重试示例',
   sampleGroup: '周末徒步',
   sampleQuestion: '就定周六了。谁能开车？',
   sampleOffer: '我的车还有三个空位',
@@ -103,7 +103,7 @@ const zh = {
   phoneHow: '用同一网络中的手机扫描，即可在手机上登录 {name}，仅限一次。',
   phoneLink: '或在手机上打开此链接',
   phoneClosed: '该节点只在本机监听，手机无法访问。请这样启动节点，然后重试：',
-  phoneFailed: '节点没有给出链接：{why}',
+  phoneFailed: '节点没有给出链接。请重试。',
 
   nodes: '节点',
   nodesHow: '每只小鸟停在它所连接的节点上。可以终止任何一个，包括领导者。',

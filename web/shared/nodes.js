@@ -8,11 +8,12 @@ const READ_TIMEOUT_MS = 6_000
 const TIMEOUT_MS = 20_000
 
 export class RequestError extends Error {
-  /** @param {string} code the node's, or `no_answer` @param {string} message */
-  constructor(code, message) {
+  /** @param {string} code the node's, or `no_answer` @param {string} message @param {string} [reason] */
+  constructor(code, message, reason) {
     super(message)
     this.name = 'RequestError'
     this.code = code
+    this.reason = reason
   }
 }
 
@@ -46,7 +47,7 @@ export async function ask(nodes, method, path, { token, body, signal } = {}) {
     if (!response || !(response.ok ? answer : answer?.error?.code)) continue
     if (response.status < 500) preferred = node
     if (response.ok) return answer
-    failure = new RequestError(answer.error.code, answer.error.message)
+    failure = new RequestError(answer.error.code, answer.error.message, answer.error.reason)
     if (response.status < 500) break
   }
   throw failure

@@ -6,8 +6,9 @@
 // Both throw a `RequestError`, which `failureNote` explains.
 
 import { el } from './dom.js'
-import { tag, words } from './language.js'
+import { words } from './language.js'
 import { ask, RequestError } from './nodes.js'
+import { reasonText } from './reasons.js'
 
 /**
  * @typedef {'chat' | 'console'} Page
@@ -120,17 +121,14 @@ export async function finishSignIn(page, device) {
   return { ...signedIn, nodes }
 }
 
-/** A node's whole sentences are meant for the person. @param {string} message */
-const isSentence = (message) => /^[A-Z].*\.$/.test(message)
-
 /** @param {string[]} nodes @param {object} body @returns {Promise<SignedIn>} */
 async function redeem(nodes, body) {
   for (const began = Date.now(); ; ) {
     try {
       return await ask(nodes, 'POST', '/v1/sign-in', { body })
     } catch (error) {
-      const { code, message } = /** @type {RequestError} */ (error)
-      const isPassing = ['no_answer', 'not_available'].includes(code) && !isSentence(message)
+      const { code, reason } = /** @type {RequestError} */ (error)
+      const isPassing = ['no_answer', 'not_available'].includes(code) && reason !== 'provider_unavailable'
       if (!isPassing || Date.now() - began > RETRY_MS) throw error
       await new Promise((resolve) => setTimeout(resolve, 1_000))
     }
@@ -138,16 +136,15 @@ async function redeem(nodes, body) {
 }
 
 /** Tells a person what to do about a failed sign-in. @param {any} error */
-export function failureNote({ code, message = '' }) {
+export function failureNote(error) {
+  const { code, message } = error
   const known = say(code)
-  const isAdvice = code !== 'provider' && isSentence(message)
-  // Nodes write only English.
-  const isEnough = isAdvice && tag() === 'en'
-  const hasDetail = !isEnough && (isAdvice || known === String(code) || /^(provider|wrong_)/.test(code))
+  // These hold the provider's answer or the configured address, for the administrator.
+  const hasDetail = code === 'provider' || code === 'wrong_address'
   return el(
     'div',
     { class: 'note bad', role: 'alert' },
-    el('p', {}, isEnough ? message : known === String(code) ? say('other') : known),
+    el('p', {}, reasonText(error) || (known === String(code) ? say('other') : known)),
     hasDetail && message && el('p', { class: 'code', lang: 'en' }, message),
   )
 }

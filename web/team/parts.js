@@ -2,6 +2,7 @@
 
 import { openDialog } from '/sdk/elements/dialog.js'
 import { el } from '../shared/dom.js'
+import { reasonText } from '../shared/reasons.js'
 import { say } from './words.js'
 
 /** @param {string} kind further classes @param {string} text @param {() => unknown} action */
@@ -13,9 +14,9 @@ export const dialog = (title, ...children) =>
   openDialog(title, el('div', { class: 'stack' }, ...children), { close: say('close') })
 
 /** What to do about an error. @param {any} error */
-export function advice({ code, message }) {
-  const key = /** @type {Parameters<typeof say>[0]} */ (`e_${code}`)
-  return say(key) === key ? say('e_other', { message }) : say(key)
+export function advice(error) {
+  const key = /** @type {Parameters<typeof say>[0]} */ (`e_${error.code}`)
+  return reasonText(error) || say(say(key) === key ? 'e_other' : key)
 }
 
 /** @param {unknown} error */

@@ -75,13 +75,14 @@ export const { say } = words(
     e_rate_limited: 'There were too many requests. Try again in a minute.',
     e_unauthorized: 'Your sign-in has ended. Reload the page to sign in again.',
     e_forbidden: 'This is not allowed here. Ask your administrator for help.',
+    e_too_large: 'This is too long or too large.',
     e_picture: 'This file is not a picture that the browser can read. Choose a JPEG or PNG file.',
     e_denied: 'Notifications are blocked. Allow them in your browser’s settings for this site.',
     e_no_worker:
       'Notifications need HTTPS with a certificate that this device trusts. On an iPhone or iPad, add this page to the home screen first.',
     e_no_push_service:
       'Your browser cannot reach its notification service, which needs the internet. Try again later.',
-    e_other: 'Try again, or tell your administrator: {message}',
+    e_other: 'That did not work. Try again, or tell your administrator.',
   },
   {
     welcome: '欢迎使用 Roost',
@@ -150,10 +151,11 @@ export const { say } = words(
     e_rate_limited: '请求过多。请一分钟后重试。',
     e_unauthorized: '你的登录已结束。请重新加载页面并再次登录。',
     e_forbidden: '这里不允许此操作。请联系管理员。',
+    e_too_large: '内容过长或过大。',
     e_picture: '浏览器无法把此文件读取为图片。请选择 JPEG 或 PNG 文件。',
     e_denied: '通知已被阻止。请在浏览器的网站设置中允许通知。',
     e_no_worker: '通知需要 HTTPS 和此设备信任的证书。在 iPhone 或 iPad 上，请先把本页面添加到主屏幕。',
     e_no_push_service: '浏览器无法连接它的通知服务，该服务需要互联网。请稍后重试。',
-    e_other: '请重试，或告知管理员：{message}',
+    e_other: '操作未成功。请重试，或告知管理员。',
   },
 )

@@ -32,13 +32,15 @@ const CODES = {
 export class HttpError extends RoostError {
   /** @param {Response} response @param {string} body */
   constructor({ status, headers }, body) {
-    const { code, message, retry, retry_after_ms } = errorIn(body)
+    const { code, message, retry, retry_after_ms, reason, values } = errorIn(body)
     super(
       code ?? CODES[status] ?? (status < 500 ? 'bad_request' : 'not_available'),
       message ?? `HTTP ${status}`,
       {
         retry: retry ?? (status >= 500 || status === 408 || status === 429),
         retry_after_ms: retry_after_ms ?? (Number(headers.get('retry-after')) * 1_000 || 0),
+        reason,
+        values,
       },
     )
     this.status = status

@@ -123,10 +123,11 @@ export class Outbox {
         )
       outcome = { uploaded }
     } catch (error) {
-      const { code, message } = /** @type {RoostError} */ (error)
+      const { code, message, reason } = /** @type {RoostError} */ (error)
       outcome = unlessExpired(entry, {
         error: typeof code === 'string' ? code : 'unreadable',
         error_message: message,
+        error_reason: reason,
       })
     }
     // The entry waits for a client with a valid token.
@@ -313,7 +314,7 @@ async function ask(connection, entry) {
     }
   } catch (failed) {
     const error = /** @type {RoostError} */ (failed)
-    const { retry, code, message, retry_after_ms } = error
-    return retry || retry_after_ms ? error : { error: code, error_message: message }
+    const { retry, code, message, retry_after_ms, reason } = error
+    return retry || retry_after_ms ? error : { error: code, error_message: message, error_reason: reason }
   }
 }

@@ -861,7 +861,12 @@ export class Roost {
         this.#device.discard(entry.place, entry).catch(() => {})
       }
       if (entry.error)
-        this.#settle(entry, new RoostError(entry.error, entry.error_message ?? 'the message was not taken'))
+        this.#settle(
+          entry,
+          new RoostError(entry.error, entry.error_message ?? 'the message was not taken', {
+            reason: entry.error_reason,
+          }),
+        )
       else if (entry.seq) this.#settle(entry, stored(entry))
       else if (entry.durable !== false) this.#accept(entry)
     }

@@ -34,8 +34,8 @@ const MAX_BODY_BYTES = 65_536
  */
 const [KEEP_ALIVE_MS, MIN_INTERVAL_MS] = [4_000, 40]
 
-/** The start of a node's error for a piece of an earlier run. */
-const RESTARTED = 'this reply was restarted'
+/** The error that a node has for a reply that another writer has ended. @param {'stopped' | 'restarted'} how */
+const replaced = (how) => new RoostError('forbidden', `this reply was ${how}`, { reason: `reply_${how}` })
 
 export class Stream {
   #channel
@@ -114,7 +114,7 @@ export class Stream {
     })
     this.#read()
     await this.#append(sent).catch((error) => {
-      this.#isReplaced ||= error.code === 'forbidden' && error.message.startsWith(RESTARTED)
+      this.#isReplaced ||= error.reason === 'reply_restarted'
       this.#stop(error)
       if (this.#isReplaced) this.#failure ??= { error }
     })
@@ -133,8 +133,7 @@ export class Stream {
     const isEarlier = version < (sent.version ?? 0)
     if (isEarlier || (streaming && edited_at_ms === sent.edited_at_ms)) return
     this.#isReplaced = !interrupted
-    if (this.#isReplaced)
-      this.#stop(new RoostError('forbidden', streaming ? RESTARTED : 'this reply was stopped'))
+    if (this.#isReplaced) this.#stop(replaced(streaming ? 'restarted' : 'stopped'))
     // The response to the next `append` shows whether the stream was stopped or only interrupted.
     this.#due = 0
     this.#wake()
@@ -278,7 +277,7 @@ export class Stream {
       const found = await this.#channel.message(sent)
       if (!found) throw new RoostError('not_found', 'the message was recalled')
       if ((found.version ?? 0) < (this.#version ?? 0)) continue
-      if (found.edited_at_ms !== edited_at_ms) throw new RoostError('forbidden', RESTARTED)
+      if (found.edited_at_ms !== edited_at_ms) throw replaced('restarted')
       this.#version = found.version ?? 0
     }
   }

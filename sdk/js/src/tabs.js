@@ -31,7 +31,7 @@ const SILENCE = 90_000
 
 /**
  * @typedef {{ what: string, input: any, isSubmitted?: boolean, resolve: (ok: any) => void, reject: (error: Error) => void }} Asked
- * @typedef {{ ok?: any, error?: { code: string, message: string, retry?: boolean, retry_after_ms?: number } }} Result
+ * @typedef {{ ok?: any, error?: Parameters<typeof refused>[0] }} Result
  */
 
 export class Tabs {
@@ -247,8 +247,8 @@ export class Tabs {
     this.role.serve(what, input).then(
       (ok) => reply({ ok }),
       // Who no longer leads says nothing: the next one is asked again.
-      ({ code, message, retry, retry_after_ms }) =>
-        code !== 'closed' && reply({ error: { code, message, retry, retry_after_ms } }),
+      ({ code, message, retry, retry_after_ms, reason, values }) =>
+        code !== 'closed' && reply({ error: { code, message, retry, retry_after_ms, reason, values } }),
     )
   }
 

@@ -207,12 +207,12 @@ test('a message whose answer was lost, and that was recalled meanwhile, leaves t
   await roost.close()
 })
 
-test('a refusal keeps its text', async () => {
-  const refusal = { code: 'forbidden', message: 'no phone numbers here' }
+test('a refusal keeps its text and its reason', async () => {
+  const refusal = { code: 'forbidden', message: 'no phone numbers here', reason: 'filtered' }
   const roost = new ScriptedNode({ ...withBob([]), send: () => refusal }).client()
   await assert.rejects(roost.send({ conversation, body: 'call me' }), refusal)
   const shown = await until('it is shown', () => roost.history({ conversation }).value[0])
-  assert.deepEqual([shown.error, shown.error_message], [refusal.code, refusal.message])
+  assert.deepEqual([shown.error, shown.error_message, shown.error_reason], Object.values(refusal))
   await roost.close()
 })
 
@@ -267,7 +267,9 @@ test('a message at a daily limit holds up later messages until it is discarded, 
   const node = new ScriptedNode(withBob([message(1, 'a mistake')]))
   const limit = {
     code: 'rate_limited',
-    message: 'user_bytes_per_day: …',
+    message: '…',
+    reason: 'limit_reached',
+    values: { limit: 'user_bytes_per_day' },
     retry: true,
     retry_after_ms: 3_600_000,
   }

@@ -1,3 +1,17 @@
+export type ReasonValues = {
+    limit?: string;
+    max_bytes?: number;
+};
+export type Details = {
+    retry?: boolean;
+    retry_after_ms?: number;
+    reason?: string;
+    values?: ReasonValues;
+};
+/**
+ * @typedef {{ limit?: string, max_bytes?: number }} ReasonValues
+ * @typedef {{ retry?: boolean, retry_after_ms?: number, reason?: string, values?: ReasonValues }} Details
+ */
 /**
  * A request was refused, or can no longer be answered. `code` is the protocol's (`not_a_member`,
  * `too_large`, …) or one of the SDK's own: `closed`, `lost`, `restored`, `storage`, `outbox_full`, `unreadable`,
@@ -8,25 +22,23 @@ export declare class RoostError extends Error {
     /** Whether the same request may succeed later. */
     retry: boolean;
     retry_after_ms: number;
+    /** The exact cause, such as `muted`, if the node names one. */
+    reason: string | undefined;
+    values: ReasonValues | undefined;
     /** The limit that was reached: a policy such as `user_bytes_per_day`, or the conversation's `slow_ms`. */
     limit: string | undefined;
     /**
      * @param {string} code
      * @param {string} message
-     * @param {{ retry?: boolean, retry_after_ms?: number }} [more]
+     * @param {Details} [more]
      */
-    constructor(code: string, message: string, { retry, retry_after_ms }?: {
-        retry?: boolean;
-        retry_after_ms?: number;
-    });
+    constructor(code: string, message: string, { retry, retry_after_ms, reason, values }?: Details);
 }
-/** @param {{ code: string, message: string, retry?: boolean, retry_after_ms?: number }} error */
+/** @param {{ code: string, message: string } & Details} error */
 export declare const refused: (error: {
     code: string;
     message: string;
-    retry?: boolean;
-    retry_after_ms?: number;
-}) => RoostError;
+} & Details) => RoostError;
 /** A connection ended; what was asked on it may have been done. @param {string} why */
 export declare const lost: (why: string) => RoostError;
 /** The client was closed. */

@@ -50,6 +50,7 @@ export declare class MemoryStore implements Store {
         files?: import("./types.js").Attachment[];
         error?: string;
         error_message?: string;
+        error_reason?: string;
         limited?: {
             limit: string;
             until_ms: number;

@@ -30,9 +30,13 @@ export type LocalMessageFields = {
      */
     error?: string;
     /**
-     * the reason in words, such as a filter's
+     * the cause in words, such as a filter's
      */
     error_message?: string;
+    /**
+     * the error's `reason`, if it has one
+     */
+    error_reason?: string;
     /**
      * while it waits for one of its user's limits or for slow mode:
      * the policy's name or `slow_ms`, and when it will be sent
@@ -497,7 +501,8 @@ export type Folder = {
  * @property {boolean} [streaming] `body` is the text so far, and still grows
  * @property {Attachment[]} [files]
  * @property {string} [error] the code of why the cluster refused it for good
- * @property {string} [error_message] the reason in words, such as a filter's
+ * @property {string} [error_message] the cause in words, such as a filter's
+ * @property {string} [error_reason] the error's `reason`, if it has one
  * @property {{ limit: string, until_ms: number }} [limited] while it waits for one of its user's limits or for slow mode:
  *   the policy's name or `slow_ms`, and when it will be sent
  * @property {number} [place] its turn in the outbox, while it is there

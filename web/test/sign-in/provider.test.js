@@ -154,7 +154,8 @@ test('a refused sign-in says what to do, and grants nothing', async () => {
   assert.match(logOf(1), /a sign-in was refused.*eve/)
   await press(page, 'Use another account')
   await logIn(page, 'ned')
-  await isRefused('did not send your `groups`')
+  await isRefused('did not send all details of your account')
+  assert.match(logOf(1), /a sign-in was refused.*no claim `groups`/)
 
   // The provider returns a valid code, but the tab has started another sign-in.
   await press(page, 'Use another account')

@@ -2,18 +2,28 @@ import 'json.dart';
 
 /// An error from the server or the client.
 final class RoostException implements Exception {
-  const RoostException(this.code, this.message, {this.isRetryable = false, this.retryAfterMs = 0});
+  const RoostException(this.code, this.message, {this.isRetryable = false, this.retryAfterMs = 0})
+    : reason = null,
+      values = const {};
 
   /// Converts an error of the protocol.
   RoostException.fromJson(Json json)
     : code = json['code'] as String? ?? 'other',
       message = json['message'] as String? ?? '',
       isRetryable = json.flag('retry'),
-      retryAfterMs = json.integer('retry_after_ms', 0);
+      retryAfterMs = json.integer('retry_after_ms', 0),
+      reason = json['reason'] as String?,
+      values = json['values'] as Json? ?? const {};
 
   /// One of the server's error codes, or of those in docs/mobile.md.
   final String code;
   final String message;
+
+  /// The exact cause, such as `muted`, if the node names one.
+  final String? reason;
+
+  /// The reason's values.
+  final Map<String, Object?> values;
 
   /// Whether the same request may succeed later.
   final bool isRetryable;
@@ -39,7 +49,7 @@ const unknownDeviceError = RoostException(
 
 /// The limit that a write must wait for, if this refusal names one.
 String? limitOf(RoostException error) {
-  if (error.code == 'rate_limited') return RegExp(r'^(\w+): ').firstMatch(error.message)?[1];
+  if (error.code == 'rate_limited') return error.values['limit'] as String?;
   if (error.isRetryable || error.retryAfterMs <= 0) return null;
   return error.code == 'forbidden' ? 'slow_ms' : error.code;
 }

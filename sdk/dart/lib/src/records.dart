@@ -243,7 +243,13 @@ final class OutboxEntry {
     'fields': fields,
     'at_ms': atMs,
     'tried_ms': ?firstAttemptMs,
-    if (error case final error?) 'error': {'code': error.code, 'message': error.message},
+    if (error case final error?)
+      'error': {
+        'code': error.code,
+        'message': error.message,
+        if (error.reason != null) 'reason': error.reason,
+        if (error.values.isNotEmpty) 'values': error.values,
+      },
   };
 }
 

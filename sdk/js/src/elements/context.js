@@ -7,6 +7,7 @@ import { Avatars } from './avatars.js'
 import { openDialog } from './dialog.js'
 import { isolate } from './direction.js'
 import { el, hasFocus } from './dom.js'
+import { causeText } from './error-words.js'
 import { Namesakes } from './namesakes.js'
 import { Observer } from './observer.js'
 import { callHostPage, Outlets } from './outlets.js'
@@ -90,7 +91,7 @@ export class Context {
 
   /** The user-facing text for an error. @param {unknown} error */
   errorText(error) {
-    return this.say('failed', { why: Object(error).message ?? String(error) })
+    return this.say('failed', { why: causeText(this.say, Object(error)) })
   }
 
   /** Schedules a redraw. Calls before the next microtask are coalesced. */

@@ -1,5 +1,6 @@
 // User-facing texts for files: their kind, name and size, a one-line summary, and upload errors.
 
+import { causeText } from './error-words.js'
 import { size, visibleName } from './file.js'
 import { en } from './words-en.js'
 import { zh } from './words-zh.js'
@@ -39,12 +40,11 @@ export function summaryOf(say, files = []) {
   return files.length ? say(`${kindOf(files[0])}Named`, { name: fileName(say, files[0]) }) : ''
 }
 
-/** @param {Say} say @param {File} file @param {{ code?: string, message: string }} error */
-export function uploadErrorText(say, file, { code, message }) {
+/** @param {Say} say @param {File} file @param {import('../errors.js').RoostError} error */
+export function uploadErrorText(say, file, error) {
   const name = fileName(say, file)
-  // The size limit and the quota share one error code, so the message tells them apart.
-  const maxBytes = code === 'too_large' && /file is longer than (\d+) bytes/.exec(message)?.[1]
-  if (maxBytes) return say('tooLarge', { name, size: sizeOf(say, Number(maxBytes)) })
-  if (code === 'too_large' && message.includes('quota')) return say('overQuota', { name })
-  return say('uploadFailed', { name, why: message })
+  const maxBytes = error.values?.max_bytes
+  if (maxBytes) return say('tooLarge', { name, size: sizeOf(say, maxBytes) })
+  if (error.reason === 'over_quota') return say('overQuota', { name })
+  return say('uploadFailed', { name, why: causeText(say, error) })
 }

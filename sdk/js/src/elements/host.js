@@ -253,8 +253,8 @@ export class Host {
     // Screen readers repeat a live region whenever it is written.
     const banner = this.view && !isPairedList ? text : ''
     if (this.#banner.textContent !== banner) this.#banner.textContent = banner
-    const [title, detail] = this.view || !problem ? ['', ''] : [text, problem.detail ?? '']
-    if (this.#alert.textContent !== title + detail) this.#showAlert(title, detail)
+    const title = this.view ? '' : text
+    if (this.#alert.textContent !== title) this.#showAlert(title)
 
     this.view?.draw()
     if (!this.source || this.#progress.hidden) for (const resume of this.#viewWaiters.splice(0)) resume()
@@ -264,16 +264,9 @@ export class Host {
       this.emit('roost-error', { code: problem.code, message: problem.detail ?? text })
   }
 
-  /** @param {string} title @param {string} detail */
-  #showAlert(title, detail) {
-    const cause = detail && el('p', { class: 'cause', lang: 'en' }, detail)
-    const notice = el(
-      'div',
-      { class: 'notice', part: 'problem' },
-      icon('warning', 28),
-      el('p', {}, title),
-      cause,
-    )
+  /** @param {string} title */
+  #showAlert(title) {
+    const notice = el('div', { class: 'notice', part: 'problem' }, icon('warning', 28), el('p', {}, title))
     this.#alert.replaceChildren(title && notice)
   }
 }

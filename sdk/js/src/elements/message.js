@@ -7,6 +7,7 @@ import { AttachmentsView } from './attached.js'
 import { button, iconButton } from './controls.js'
 import { isolate } from './direction.js'
 import { dots, drawing, hasFocus, icon } from './dom.js'
+import { errorOf, reasonText } from './error-words.js'
 import { bodyOf, textOf } from './facts.js'
 import { summaryOf } from './file-words.js'
 import { linkify } from './links.js'
@@ -57,14 +58,13 @@ const LIMITS = {
 /** Keeps a click from focusing a button, which would leave the action bar visible. @param {Event} event */
 const keepFocus = (event) => event.preventDefault()
 
-/**
- * The texts that explain a refused send. The content filter may give a reason with any error code.
- * @param {import('./context.js').Context} context @param {Message} message
- */
-function sendErrorTexts({ say }, { error: code, error_message: why }) {
-  if (!code) return []
-  if (code === 'forbidden' && why) return [say('notSent', { why })]
-  return [say(KNOWN_ERRORS.find((known) => known === code) ?? 'refused', { code }), why]
+/** The text that explains a refused send. @param {Say} say @param {Message} message */
+function sendErrorText(say, message) {
+  const { error: code = '' } = message
+  const why = reasonText(say, errorOf(message))
+  return why
+    ? say('notSent', { why })
+    : say(KNOWN_ERRORS.find((known) => known === code) ?? 'refused', { code })
 }
 
 /** The label of the link to a message's thread; empty if it has none. @param {Say} say @param {Message} message */
@@ -226,7 +226,7 @@ export class MessageRow {
       message.interrupted && say('interrupted'),
       model.pinned && say('pinned'),
       model.edited && say('edited'),
-      sendErrorTexts(context, message)[0] || (model.tick && say(model.tick)),
+      message.error ? sendErrorText(say, message) : model.tick && say(model.tick),
       model.quote?.name && say('answers', { name: model.quote.name }),
       thread,
       ...reactionsOf(message).map(({ text, count }) => `${text} ${count}`),
@@ -376,13 +376,11 @@ export class MessageRow {
 
   #sendError() {
     const [{ client, say }, pane, { message, model }] = [this.#context, this.#pane, this]
-    const [summary, cause] = sendErrorTexts(this.#context, message)
     const action = (/** @type {string} */ part) => ({ class: 'text-button', part })
     return h(
       'div',
       { class: 'error' },
-      h('p', {}, summary),
-      cause && h('p', { class: 'cause' }, cause),
+      h('p', {}, sendErrorText(say, message)),
       model.may.write &&
         message.body !== undefined &&
         button(say('edit'), () => pane.rewrite(message), action('rewrite')),

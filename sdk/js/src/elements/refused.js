@@ -2,6 +2,7 @@
 // another can replace it.
 
 import { button } from './controls.js'
+import { errorOf } from './error-words.js'
 import { findBySeq } from './quote.js'
 import { h } from './render.js'
 import { may } from './rights.js'
@@ -27,7 +28,7 @@ export function drawRefused(context, pane, messages, attempt) {
   return h(
     'div',
     { class: 'failure refused', part: isConflict && 'conflict', role: 'alert' },
-    h('p', {}, isConflict ? say('conflict') : context.errorText(entry.error_message)),
+    h('p', {}, isConflict ? say('conflict') : context.errorText(errorOf(entry))),
     h('p', { class: 'kept', dir: 'auto' }, entry.fields?.body),
     mayOverwrite && button(say('overwrite'), () => attempt(client.overwrite(entry)), action('overwrite')),
     button(

@@ -1,6 +1,7 @@
 // The dialog that reports a message to the moderators.
 
 import { el } from './dom.js'
+import { causeText } from './error-words.js'
 
 /** This many characters always fit in the 1,024-byte limit of a reason. */
 const MAX_REASON_LENGTH = 340
@@ -32,7 +33,7 @@ export function openReport(context, report) {
       form.remove()
       dialog.querySelector('button')?.focus()
     } catch (error) {
-      outcome.textContent = say('reportFailed', { why: /** @type {Error} */ (error).message })
+      outcome.textContent = say('reportFailed', { why: causeText(say, Object(error)) })
       submit.disabled = false
     }
   }

@@ -3,6 +3,7 @@
 // Rendering never sets the field's value, since that would end an IME composition.
 
 import { el, hasFocus, icon, isComposing, label } from './dom.js'
+import { causeText, reasonText } from './error-words.js'
 import { textOf } from './facts.js'
 import { marked, markedName } from './marks.js'
 import { keyOf, Results } from './results.js'
@@ -30,14 +31,9 @@ const ERROR_LABELS = {
 }
 
 /** @param {Say} say @param {import('../errors.js').RoostError} error */
-function errorText(say, { code, message }) {
-  if (code !== 'bad_request')
-    return code in ERROR_LABELS ? say(ERROR_LABELS[code]) : say('failed', { why: message })
-  // These errors share one code, so the message tells them apart.
-  if (message.includes('prefix')) return say('searchPrefix')
-  if (message.includes('`text`')) return say('searchNoWord')
-  if (message.includes('`from_ms`')) return say('searchDates')
-  return message.includes('sender') ? say('searchNoSender') : say('failed', { why: message })
+function errorText(say, error) {
+  if (error.code in ERROR_LABELS) return say(ERROR_LABELS[error.code])
+  return reasonText(say, error) || say('failed', { why: causeText(say, error) })
 }
 
 /**

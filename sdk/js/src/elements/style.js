@@ -254,11 +254,6 @@ svg {
   color: var(--_bad);
 }
 
-.cause {
-  color: var(--_ink-3);
-}
-
-.cause,
 .failure {
   font-size: 0.87em;
   overflow-wrap: anywhere;

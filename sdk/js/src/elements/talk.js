@@ -178,7 +178,16 @@ export class ChatPane {
       rewrite: (message) => this.#retry(message, () => this.#paneFor(message).#composer.restore(message)),
       resend: (message) =>
         this.#retry(message, async () => {
-          const { conversation: _, seq, place, client_id, error, error_message, ...content } = message
+          const {
+            conversation: _,
+            seq,
+            place,
+            client_id,
+            error,
+            error_message,
+            error_reason,
+            ...content
+          } = message
           await this.#send(
             /** @type {import('./extensions.js').Outgoing} */ ({
               files: [],

@@ -133,7 +133,7 @@ export class Tray {
       })
     } catch (error) {
       if (signal.aborted) return
-      pending.problems.push((say) => uploadErrorText(say, file, /** @type {Error} */ (error)))
+      pending.problems.push((say) => uploadErrorText(say, file, Object(error)))
       // Keep a failed voice message, since there is no other copy. Send retries it.
       if (options.duration_ms) upload.progress = 0
       else pending.uploads.delete(upload)

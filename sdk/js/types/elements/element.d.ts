@@ -123,6 +123,17 @@ export declare class RoostElement extends Base {
         choose: string;
         notMember: string;
         failed: string;
+        whyLimit: string;
+        whySlowMode: string;
+        whyBanned: string;
+        whyReplyEnded: string;
+        whyTooLarge: string;
+        whyQuota: string;
+        whyInvalid: string;
+        whyForbidden: string;
+        whyBlocked: string;
+        whyStorage: string;
+        whyOther: string;
         searchAll: string;
         searchHere: string;
         searchMessages: string;

@@ -31,7 +31,7 @@ from os import PathLike
 from typing import Any, TypeVar
 
 from roost_im.client import AsyncClient
-from roost_im.errors import RESTARTED, ClientIdReused, Forbidden, Refused, Restored, Stopped
+from roost_im.errors import ClientIdReused, Forbidden, Refused, Restored, Stopped, reply_ended
 from roost_im.files import Files, Transfers
 from roost_im.inbox import Ticket
 from roost_im.items import Delivery, EditItem, MessageItem, ReactionItem
@@ -198,7 +198,7 @@ class Bot(Files):
             await self.client.finish(ticket)
             return
         if draft := self._draft(item.conversation, item.message_seq):
-            draft.fail(Stopped("forbidden", RESTARTED))
+            draft.fail(reply_ended("restarted"))
         self._enqueue(job)
 
     async def _job_again(self, item: ReactionItem, ticket: Ticket, user: str) -> Job | None:

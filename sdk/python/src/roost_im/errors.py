@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Literal
 
 
 class RoostError(Exception):
@@ -42,17 +42,27 @@ class Refused(RoostError):
     """A node rejected the request.
 
     `retry` says whether the same request may succeed later, and `retry_after` after how many
-    seconds. Retryable requests have already been retried when this is raised.
+    seconds. Retryable requests have already been retried when this is raised. `reason` is the exact
+    cause, if the node names one, and `values` belong to it.
     """
 
     def __init__(
-        self, code: str, message: str, *, retry: bool = False, retry_after: float | None = None
+        self,
+        code: str,
+        message: str,
+        *,
+        retry: bool = False,
+        retry_after: float | None = None,
+        reason: str | None = None,
+        values: Mapping[str, Any] | None = None,
     ) -> None:
         super().__init__(f"{message} ({code})")
         self.code = code
         self.message = message
         self.retry = retry
         self.retry_after = retry_after
+        self.reason = reason
+        self.values = values or {}
 
     @property
     def outcome_unknown(self) -> bool:
@@ -108,8 +118,10 @@ class Busy(Refused):
     """A temporary failure: the node is overloaded, has no leader, or timed out."""
 
 
-# How the messages of `Stopped` begin. It has no code of its own.
-STOPS = STOPPED, RESTARTED = "this reply was stopped", "this reply was restarted"
+def reply_ended(how: Literal["stopped", "restarted"]) -> Stopped:
+    """The error that a node has for a reply that another writer has ended."""
+    return Stopped("forbidden", f"this reply was {how}", reason=f"reply_{how}")
+
 
 BY_CODE: dict[str, type[Refused]] = {
     "bad_request": BadRequest,
@@ -134,11 +146,13 @@ def refused(error: Mapping[str, Any]) -> Refused:
     """The exception for an `error` object of the protocol or the HTTP API."""
     code = str(error.get("code", "internal"))
     wait_ms = error.get("retry_after_ms")
-    message = str(error.get("message", ""))
-    is_stop = code == "forbidden" and message.startswith(STOPS)
+    reason = error.get("reason")
+    is_stop = reason in ("reply_stopped", "reply_restarted")
     return (Stopped if is_stop else BY_CODE.get(code, Refused))(
         code,
-        message,
+        str(error.get("message", "")),
         retry=bool(error.get("retry", False)),
         retry_after=None if wait_ms is None else wait_ms / 1000,
+        reason=reason,
+        values=error.get("values"),
     )

@@ -17,8 +17,6 @@ from typing import TypeVar
 
 from roost_im.backoff import Backoff
 from roost_im.errors import (
-    RESTARTED,
-    STOPPED,
     AlreadyExists,
     BadRequest,
     NotFound,
@@ -28,6 +26,7 @@ from roost_im.errors import (
     Stopped,
     TooLarge,
     Unreachable,
+    reply_ended,
 )
 from roost_im.link import Requests
 from roost_im.model import given
@@ -310,7 +309,7 @@ class Draft:
             await asyncio.sleep(backoff.next())
         elif stored.edited_at_ms != self._edited_at_ms:
             self._complete = True
-            raise Stopped("forbidden", RESTARTED)
+            raise reply_ended("restarted")
         else:
             self._version = stored.version
 
@@ -336,7 +335,7 @@ class Draft:
         while True:
             stored = await read_message(self._link, self.sent.conversation, self.sent.seq)
             if stored is not None and not (stored.streaming or stored.interrupted):
-                raise Stopped("forbidden", STOPPED)
+                raise reply_ended("stopped")
             await asyncio.sleep(KEEP_ALIVE_S)
             with suppress(BadRequest):
                 await self._append(b"")

@@ -38,6 +38,10 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
 
     public let code: Code
     public let message: String
+    /// The exact cause, such as `muted`, if the node names one.
+    public private(set) var reason: String?
+    /// The reason's values.
+    public private(set) var values: JSON?
     let isRetryable: Bool
     /// The delay that the node or a proxy asked for, as in slow mode.
     public internal(set) var retryAfterMs = 0
@@ -50,11 +54,8 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
 
     /// The limit that a write must wait for, if this refusal names one.
     var limit: String? {
-        guard code == "rate_limited" else {
-            return isRetryable || retryAfterMs <= 0 ? nil : code == .forbidden ? "slow_ms" : code.rawValue
-        }
-        let name = message.prefix { $0.isLetter || $0 == "_" }
-        return message.dropFirst(name.count).hasPrefix(": ") ? String(name) : nil
+        if code == "rate_limited" { return values?.get("limit") }
+        return isRetryable || retryAfterMs <= 0 ? nil : code == .forbidden ? "slow_ms" : code.rawValue
     }
 
     init(_ code: Code, _ message: String) {
@@ -80,7 +81,9 @@ extension RoostError: JSONConvertible {
         message = json.get("message") ?? ""
         isRetryable = json.flag("retry")
         retryAfterMs = json.get("retry_after_ms") ?? 0
+        reason = json.get("reason")
+        values = json.get("values")
     }
 
-    public var json: JSON { ["code": code.rawValue, "message": message] }
+    public var json: JSON { ["code": code.rawValue, "message": message, "reason": reason, "values": values] }
 }

@@ -9,6 +9,8 @@ import java.io.IOException
  * @property code one of the server's error codes, or of those in docs/mobile.md.
  * @property isRetryable whether the same request may succeed later.
  * @property retryAfterMs the delay that the node asked for, as in slow mode.
+ * @property reason the exact cause, such as `muted`, if the node names one.
+ * @property values the reason's values.
  */
 public class RoostException internal constructor(
     public val code: String,
@@ -16,18 +18,26 @@ public class RoostException internal constructor(
     public val isRetryable: Boolean = false,
     public val retryAfterMs: Long = 0,
     cause: Throwable? = null,
+    public val reason: String? = null,
+    public val values: Map<String, Any> = emptyMap(),
 ) : RuntimeException("$code: $detail", cause) {
-    internal constructor(error: JSONObject) :
-        this(error.text("code") ?: "other", error.text("message").orEmpty(), error.flag("retry"), error.long("retry_after_ms") ?: 0)
+    internal constructor(error: JSONObject) : this(
+        error.text("code") ?: "other",
+        error.text("message").orEmpty(),
+        error.flag("retry"),
+        error.long("retry_after_ms") ?: 0,
+        reason = error.text("reason"),
+        values = error.optJSONObject("values")?.fields().orEmpty(),
+    )
 
     /** The limit that a write must wait for, if this refusal names one. */
     internal val limit get() = when {
-        code == "rate_limited" -> Regex("^(\\w+): ").find(detail)?.groupValues?.get(1)
+        code == "rate_limited" -> values["limit"] as? String
         !isRetryable && retryAfterMs > 0 -> if (code == "forbidden") "slow_ms" else code
         else -> null
     }
 
-    internal fun toJson() = json("code" to code, "message" to detail)
+    internal fun toJson() = json("code" to code, "message" to detail, "reason" to reason, "values" to values.ifEmpty { null })
 }
 
 internal fun connectionLost(reason: String, cause: Throwable? = null) = RoostException("connection_lost", reason, isRetryable = true, cause = cause)
