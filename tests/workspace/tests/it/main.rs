@@ -8,3 +8,4 @@ mod features;
 mod imports;
 mod layers;
 mod tidy;
+mod wording;

@@ -1,4 +1,4 @@
-//! The repository's own Rust files, for the tests that hold it to its rules.
+//! The repository's own source files, for the tests that hold it to its rules.
 //!
 //! [`rust_files`] finds them, [`code_only`] blanks comments and literals so that a rule about code
 //! is not tripped by prose. It is a scanner, not a parser: it promises no more than that every
@@ -23,25 +23,31 @@ pub(crate) fn root() -> PathBuf {
 
 /// Every Rust file of the repository, in the order of the paths.
 pub(crate) fn rust_files() -> Vec<Source> {
+    files_ending(&[".rs"])
+}
+
+/// Every file of the repository with one of these endings, in the order of the paths.
+pub(crate) fn files_ending(endings: &[&str]) -> Vec<Source> {
     let mut found = Vec::new();
-    collect(&root(), &mut found);
+    collect(&root(), endings, &mut found);
     found.sort_by(|a, b| a.path.cmp(&b.path));
     assert!(found.len() > 20, "the walk found only {} files", found.len());
     found
 }
 
-fn collect(folder: &Path, found: &mut Vec<Source>) {
+fn collect(folder: &Path, endings: &[&str], found: &mut Vec<Source>) {
     for entry in fs::read_dir(folder).expect("a folder of the repository can be read") {
         let path = entry.expect("a folder of the repository can be read").path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         if path.is_dir() {
             // Build output can lie anywhere; it always carries cargo's tag.
-            let foreign =
-                name.starts_with('.') || name == "target" || path.join("CACHEDIR.TAG").exists();
+            let foreign = name.starts_with('.')
+                || ["target", "node_modules"].contains(&name)
+                || path.join("CACHEDIR.TAG").exists();
             if !foreign {
-                collect(&path, found);
+                collect(&path, endings, found);
             }
-        } else if name.ends_with(".rs") {
+        } else if endings.iter().any(|ending| name.ends_with(ending)) {
             let relative = path.strip_prefix(root()).expect("the walk starts at the root");
             found.push(Source {
                 path: relative.to_string_lossy().replace('\\', "/"),
