@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+// The text is a `tt`, because utoipa does not see a `literal` in an attribute.
 macro_rules! reasons {
-    ($($(#[$doc:meta])* $variant:ident = $text:literal;)*) => {
+    ($($(#[$doc:meta])* $variant:ident = $text:tt;)*) => {
         /// Why a request failed, more exactly than its code. For an unknown reason, use the code.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = ErrorReason))]
@@ -54,8 +55,6 @@ reasons! {
     SearchShortPrefix = "search_short_prefix";
     /// The search's time range ends before it begins.
     SearchDates = "search_dates";
-    /// The search's sender is not a valid user ID.
-    SearchSender = "search_sender";
     /// The page has no sign-in provider.
     NoProvider = "no_provider";
     /// The sign-in provider does not respond.

@@ -48,13 +48,13 @@ async fn a_query_past_a_limit_is_refused_without_being_quoted() {
     }
     // The elements of 0.1.5 read these words.
     for (fields, reason, words) in [
-        (json!({ "text": "?!" }), "search_no_word", "`text`"),
-        (json!({ "text": "z*" }), "search_short_prefix", "prefix"),
-        (json!({ "text": "zq", "from_ms": 2, "to_ms": 1 }), "search_dates", "`from_ms`"),
-        (json!({ "text": "zq", "sender": "" }), "search_sender", "sender"),
+        (json!({ "text": "?!" }), Some("search_no_word"), "`text`"),
+        (json!({ "text": "z*" }), Some("search_short_prefix"), "prefix"),
+        (json!({ "text": "zq", "from_ms": 2, "to_ms": 1 }), Some("search_dates"), "`from_ms`"),
+        (json!({ "text": "zq", "sender": "" }), None, "sender"),
     ] {
         let error = ann.ask(2, "search", fields).await["error"].take();
-        assert_eq!(error["reason"], reason, "{error}");
+        assert_eq!(error["reason"].as_str(), reason, "{error}");
         assert!(error["message"].as_str().unwrap().contains(words), "{error}");
     }
     node.stop().await;

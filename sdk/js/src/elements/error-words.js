@@ -20,7 +20,6 @@ const REASONS = {
   search_no_word: 'searchNoWord',
   search_short_prefix: 'searchPrefix',
   search_dates: 'searchDates',
-  search_sender: 'searchNoSender',
 }
 
 /** @type {Record<string, Key>} */

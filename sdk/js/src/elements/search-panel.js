@@ -30,9 +30,11 @@ const ERROR_LABELS = {
   not_a_member: 'notMember',
 }
 
-/** @param {Say} say @param {import('../errors.js').RoostError} error */
-function errorText(say, error) {
+/** @param {Say} say @param {import('../errors.js').RoostError} error @param {string} [sender] */
+function errorText(say, error, sender) {
   if (error.code in ERROR_LABELS) return say(ERROR_LABELS[error.code])
+  // Whatever else a person can mistype has a reason.
+  if (sender && error.code === 'bad_request' && !error.reason) return say('searchNoSender')
   return reasonText(say, error) || say('failed', { why: causeText(say, error) })
 }
 
@@ -157,7 +159,7 @@ export class SearchPanel {
     const isIncomplete = results?.isComplete === false && !results.error
     setText(this.#count, this.#status())
     setText(this.#incomplete, isIncomplete ? say('searchIncomplete') : '')
-    setText(this.#failure, results?.error ? errorText(say, results.error) : '')
+    setText(this.#failure, results?.error ? errorText(say, results.error, results.query.sender) : '')
     this.#hint.textContent = say('searchHint')
     this.#hint.hidden = Boolean(results && (!results.hasLoaded || results.error || this.#hits.length))
     this.#retryButton.textContent = say('searchAgain')

@@ -123,8 +123,7 @@ fn validate(params: &Search) -> Result<Request, ErrorBody> {
         after.map_err(|()| bad_request("`after` must be the `next` value of a previous page"))?;
     request.conversation =
         field("conversation", params.conversation.as_deref().map(conversation_id).transpose())?;
-    request.sender = field("sender", params.sender.as_deref().map(user_id).transpose())
-        .map_err(|why| why.because(Reason::SearchSender))?;
+    request.sender = field("sender", params.sender.as_deref().map(user_id).transpose())?;
     Ok(request)
 }
 
