@@ -32,7 +32,7 @@ public class RoostException internal constructor(
 
     /** The limit that a write must wait for, if this refusal names one. */
     internal val limit get() = when {
-        code == "rate_limited" -> values["limit"] as? String
+        code == "rate_limited" -> values["limit"]?.toString()
         !isRetryable && retryAfterMs > 0 -> if (code == "forbidden") "slow_ms" else code
         else -> null
     }
