@@ -5,7 +5,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::manifest::FORMAT_VERSION;
 
-/// Sets a fingerprint apart from that of format 1, so that a comparison with the store replaces such documents.
+/// Part of every stored fingerprint.
 const SALT: u32 = FORMAT_VERSION - 1;
 
 /// A message's body, if that is UTF-8 and its media type is absent or `text/…`, in any case.
@@ -29,7 +29,7 @@ pub(crate) fn fingerprint(message: &Message, texts: &[&str]) -> Option<u32> {
     texts.iter().any(|text| !text.is_empty()).then_some(hash as u32 ^ SALT)
 }
 
-/// Whether a document, of this format or of format 1, was made from a message as it is now.
+/// Whether a document was made from a message as it is now.
 pub(crate) fn is_fingerprint_of(message: &Message, indexed: u32) -> bool {
-    fingerprint(message, &texts(message)).is_some_and(|it| it == indexed || it ^ SALT == indexed)
+    fingerprint(message, &texts(message)) == Some(indexed)
 }

@@ -138,7 +138,7 @@ impl Index {
         let listed = listed_conversations(store, request, MAX_LISTED)?;
         let until_ms = request.after.as_ref().map_or(u64::MAX, |after| after.at_ms);
         let conditions = Conditions {
-            plan: request.query.plan(published.state != State::Ready),
+            plan: request.query.plan(),
             sender: request.sender.as_ref(),
             conversations: listed.as_deref(),
             times: *request.times.start()..=until_ms.min(*request.times.end()),

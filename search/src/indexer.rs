@@ -122,7 +122,6 @@ impl Indexer {
     /// Loads the saved index, if there is one. Corrupt segments are left out.
     fn load(&mut self) -> Result<bool, Error> {
         let Some(manifest) = self.folder.manifest()? else { return Ok(false) };
-        let is_outdated = manifest.is_outdated();
         let Manifest { mut covered, seen, mark, segments, .. } = manifest;
         let log_end = self.index.control.lock().log_end.unwrap_or(0);
         if seen > log_end.max(end_of(&self.store.applied_state())) {
@@ -149,8 +148,6 @@ impl Indexer {
         self.saved.0 = covered;
         if covered.is_none_or(|covered| covered < self.index.journal.first()) {
             self.compare_all(now);
-        } else if is_outdated {
-            self.scan = Some(FullScan::new(None));
         }
         Ok(true)
     }

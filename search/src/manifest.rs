@@ -46,12 +46,6 @@ pub(crate) fn format() -> String {
 }
 
 impl Manifest {
-    /// Whether it is of format 1. That has the same files with other terms, so it answers searches while it is rebuilt.
-    pub(crate) fn is_outdated(&self) -> bool {
-        self.format.starts_with("1; ")
-            && self.format.ends_with(&format!("; tantivy {}", tantivy::INDEX_FORMAT_VERSION))
-    }
-
     pub(crate) fn encode(&self) -> String {
         let json = serde_json::to_string(self).expect("a manifest has no maps");
         format!("{:016x}\n{json}", xxh3_64(json.as_bytes()))
@@ -64,9 +58,7 @@ impl Manifest {
         };
         let (_, json) =
             lines.filter(is_intact).ok_or_else(|| Error::index("its manifest is corrupt"))?;
-        let manifest = serde_json::from_str(json)
-            .ok()
-            .filter(|it: &Self| it.format == format() || it.is_outdated());
+        let manifest = serde_json::from_str(json).ok().filter(|it: &Self| it.format == format());
         manifest.ok_or_else(|| Error::index("it is of another version"))
     }
 }

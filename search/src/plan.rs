@@ -33,14 +33,14 @@ impl Plan<'_> {
     pub(crate) fn open(&self, field: &InvertedIndexReader) -> Result<Option<Documents>, Error> {
         let mut union = Union::new(field);
         match self {
-            Self::Term(term) => union.add_word(term)?,
+            Self::Term(term) => union.add_term(indexed(term))?,
             Self::Prefix(prefix) => union.add_from(indexed(prefix), "", |_| true)?,
             Self::Forms(forms) => {
                 let is_form =
                     |term: &str| term.len() >= MIN_TRUNCATED_BYTES || forms.contains(term);
                 for head in &forms.heads {
                     if is_form(head) {
-                        union.add_word(head)?;
+                        union.add_term(indexed(head))?;
                     }
                     // This passes over codes, of which there can be millions.
                     union.add_from(head, "a", |it| std::str::from_utf8(it).is_ok_and(is_form))?;
@@ -118,14 +118,6 @@ impl<'a> Union<'a> {
 
     pub(crate) fn add_term(&mut self, term: &str) -> Result<(), Error> {
         self.field.terms().get(term)?.map_or(Ok(()), |found| self.add(found))
-    }
-
-    /// Adds a word. Format 1 indexed a longer prefix of long words.
-    fn add_word(&mut self, word: &str) -> Result<(), Error> {
-        match word.len() {
-            ..=INDEXED_WORD_BYTES => self.add_term(word),
-            _ => self.add_from(indexed(word), "", |_| true),
-        }
     }
 
     /// Adds those terms with a prefix whose rest is at least `min`, and which are wanted.

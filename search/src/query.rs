@@ -119,15 +119,11 @@ impl Query {
         (!is_found.contains(&false)).then_some(highlights)
     }
 
-    /// The index lookups that cover every match. With `has_format_1`, they also cover format 1 documents.
-    pub(crate) fn plan(&self, has_format_1: bool) -> Plan<'_> {
-        let terms = self.terms.iter().enumerate().map(|(index, exact)| {
+    /// The index lookups that cover every match.
+    pub(crate) fn plan(&self) -> Plan<'_> {
+        let terms = (0..self.terms.len()).map(|index| {
             let alternatives = self.alternatives.iter().filter(|it| it.terms.contains(&index));
-            let legacy =
-                has_format_1.then(|| exact.plan(|it| it.trim_end_matches(['#', '+']).to_owned()));
-            Plan::Any(
-                alternatives.flat_map(|it| &it.patterns).map(Pattern::plan).chain(legacy).collect(),
-            )
+            Plan::Any(alternatives.flat_map(|it| &it.patterns).map(Pattern::plan).collect())
         });
         Plan::All(terms.collect())
     }
