@@ -16,7 +16,7 @@ pub(crate) struct Package {
 /// The package whose dependencies only select features, and on which all tests depend.
 pub(crate) const FEATURES: &str = "roost-workspace";
 
-pub(crate) const PACKAGES: [Package; 26] = [
+pub(crate) const PACKAGES: [Package; 31] = [
     Package {
         name: "roost-storage-base",
         folder: "storage/base/",
