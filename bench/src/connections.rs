@@ -104,7 +104,7 @@ impl Connections {
 
     async fn measure(&self) -> anyhow::Result<Value> {
         let files = open_files::raise_limit();
-        let count = self.count.min(files.saturating_sub(open_files::MOST_RESERVED));
+        let count = self.count.min(files.saturating_sub(open_files::MAX_RESERVED));
         ensure!(count > 0, "--count or the open file limit is too low");
         let data = tempfile::TempDir::new()?;
         let node = self.start(data.path(), count)?;

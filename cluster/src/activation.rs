@@ -56,7 +56,9 @@ pub(crate) async fn advance(group: &Group, reports: &BTreeMap<NodeId, Health>, e
         return;
     };
     // In one entry, so that even the first positions issued to clients belong to a known epoch.
-    if group.propose_as_leader(vec![Command::Rules { version }, Command::Life { id: epoch }]).await
+    if group
+        .propose_as_leader(vec![Command::Activate { version }, Command::BeginEpoch { id: epoch }])
+        .await
     {
         tracing::info!(version, "raised the state machine version");
     }

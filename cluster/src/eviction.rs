@@ -4,8 +4,6 @@
 //! Before each round, and so also after each restart, the node reclaims what was already deleted and measures again.
 //! Only the log says whether a round runs and whose space is awaited. The leader does the deleting
 //! ([`garbage_collection`](crate::garbage_collection)).
-//!
-//! Terminology: `goes` means that eviction is enabled; `letting_go_bytes` is deleted content that is still on disk.
 
 use std::io;
 use std::sync::Arc;
@@ -81,7 +79,7 @@ impl PollState {
     async fn poll(&mut self, evictor: &Evictor) -> io::Result<Option<EvictionBlocked>> {
         let Some(gauge) = evictor.disks.gauge() else { return Ok(None) };
         let store = evictor.group.store().clone();
-        let read = move || store.view(|view| Ok((view.oldest()?.goes, view.eviction()?)));
+        let read = move || store.view(|view| Ok((view.oldest()?.is_enabled, view.eviction()?)));
         let (enabled, eviction) = host::blocking(read).await?;
         let enabled = enabled && may_start_round(&evictor.group);
         // Whether the cluster is waiting for this node to reclaim the latest round's space.
@@ -95,7 +93,7 @@ impl PollState {
                 evictor.submit(eviction, EvictStep::Recovered).await;
             } else if let Some(reclaimed_bytes) = reclaimed_bytes
                 && gauge.usage.space().is_scarce()
-                && gauge.is_progress(evictor.group.store().letting_go_bytes())
+                && gauge.is_progress(evictor.group.store().released_bytes())
             {
                 // Trimming many queues may prolong the round, so reclaim the space of what is already deleted.
                 let peak = self.reclaim(evictor, gauge, true).await?;
@@ -180,7 +178,7 @@ impl PollState {
     ) -> io::Result<()> {
         let (store, began) = (evictor.group.store(), Instant::now());
         let Some(replica) = evictor.disks.largest_full_replica() else { return Ok(()) };
-        let live = gauge.usage.store.saturating_sub(store.letting_go_bytes());
+        let live = gauge.usage.store.saturating_sub(store.released_bytes());
         let helps = replica.holds(live) && !replica.holds(gauge.usage.own());
         if helps && self.next_compaction_at.is_none_or(|at| at <= began) {
             self.reclaim(evictor, gauge, live < gauge.usage.store).await?;
@@ -204,7 +202,7 @@ impl PollState {
         let task_store = store.clone();
         host::blocking(move || task_store.checkpoint()).await?;
         let peak = before.max(stored().await);
-        if must_reclaim || !self.has_reclaimed || gauge.is_progress(store.letting_go_bytes()) {
+        if must_reclaim || !self.has_reclaimed || gauge.is_progress(store.released_bytes()) {
             let task_store = store.clone();
             host::blocking(move || task_store.reclaim()).await?;
         }
@@ -372,7 +370,7 @@ impl Evictor {
         };
         // A real round would reclaim these first.
         gauge.usage.log -= gauge.spare_log();
-        gauge.usage.store = gauge.usage.store.saturating_sub(self.group.store().letting_go_bytes());
+        gauge.usage.store = gauge.usage.store.saturating_sub(self.group.store().released_bytes());
         self.plan(gauge, Eviction { min_age_ms, ..Eviction::default() }).await
     }
 }

@@ -11,8 +11,6 @@
 //! - While a disk is full, commands that grow the store are rejected ([`disk`](crate::disk)).
 //! - The leader [activates](crate::activation) a newer version. It also proposes its clock status, which permanent
 //!   deletions wait for.
-//!
-//! Terminology: `most` is a disk's usage limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

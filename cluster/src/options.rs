@@ -47,7 +47,7 @@ pub struct ClusterOptions {
     /// The maximum interval between garbage collection scans; [`EXPIRE_EVERY`](crate::EXPIRE_EVERY) except in tests.
     pub expire_every: Duration,
     /// Measures disk usage. Without it, this node's disk never counts as full.
-    pub measure_room: Option<MeasureDisk>,
+    pub measure_disk: Option<MeasureDisk>,
     /// Certifies the successors of nodes that lost their log.
     pub authority: Option<Arc<dyn Authority>>,
     pub timing: Timing,
@@ -80,7 +80,7 @@ pub struct NodeOptions {
     /// As in [`ClusterOptions`].
     pub expire_every: Duration,
     /// Measures disk usage, as in [`ClusterOptions`].
-    pub measure_room: Option<MeasureDisk>,
+    pub measure_disk: Option<MeasureDisk>,
     /// As in [`ClusterOptions`].
     pub authority: Option<Arc<dyn Authority>>,
 }
@@ -103,7 +103,7 @@ impl From<&ClusterOptions> for NodeOptions {
                 ..ReplicaOptions::new(options.node_id)
             },
             expire_every: options.expire_every,
-            measure_room: options.measure_room.clone(),
+            measure_disk: options.measure_disk.clone(),
             authority: options.authority.clone(),
         }
     }

@@ -34,7 +34,7 @@ pub enum SubmitError {
     RateLimited,
     /// This member's disk is full; nothing was proposed.
     #[error("the disk of node {0} is full: nothing is stored until disk space is freed")]
-    NoRoom(NodeId),
+    NoDiskSpace(NodeId),
     /// This node stopped at a fault; nothing was proposed.
     #[error("this node has stopped")]
     Stopped,

@@ -120,7 +120,7 @@ impl Progress {
 
     /// Returns whether the figure has changed enough to be written.
     fn record_unreclaimed(&self, store: &Store) -> bool {
-        let bytes = store.letting_go_bytes();
+        let bytes = store.released_bytes();
         let recorded = &mut self.positions.lock().unreclaimed_bytes;
         let has_changed = recorded.abs_diff(bytes) >= RECLAIM_MIN_BYTES.max(*recorded / 8);
         if has_changed {
@@ -195,7 +195,7 @@ mod tests {
         progress.save().await;
         let disk = disk.crash(CrashPolicy::LoseUnsynced);
         let (progress, store) = open(&disk);
-        assert_eq!((progress.positions.lock().clone(), store.letting_go_bytes()), (sample(), 9));
+        assert_eq!((progress.positions.lock().clone(), store.released_bytes()), (sample(), 9));
 
         let file = disk.open(Path::new("shards/0/progress"), OpenMode::Existing).unwrap();
         file.write_at(1, &[8]).unwrap();

@@ -6,8 +6,6 @@
 //!
 //! The leader measures each batch again, since its sender may have known fewer members or run an older build. An
 //! oversized batch is split across entries.
-//!
-//! Terminology: `Command::Life` begins an epoch; `knows_life` tests whether an epoch is recorded.
 
 use std::ops::Range;
 use std::sync::{Arc, Weak};
@@ -204,10 +202,10 @@ async fn begin_epoch(
     if store.is_below_floor() {
         return Err(RESEND);
     }
-    if store.knows_life(id) || replica.leader() != Some(replica.node_id()) {
+    if store.knows_epoch(id) || replica.leader() != Some(replica.node_id()) {
         return Ok(());
     }
-    let result = replica.propose(vec![Command::Life { id }], deadline).await;
+    let result = replica.propose(vec![Command::BeginEpoch { id }], deadline).await;
     // The batches themselves were not proposed, so resending is safe.
     result.map(drop).map_err(|error| match error {
         ProposeError::Unknown => RESEND,

@@ -54,10 +54,10 @@ pub struct ClusterStatus {
     /// The peers' status as seen from this node.
     pub peers: BTreeMap<NodeId, PeerStatus>,
     /// The active state machine version.
-    pub rules: u32,
+    pub active_version: u32,
     pub time: TimeStatus,
     /// This node's disk usage, if measured.
-    pub room: Option<DiskSpace>,
+    pub disk_space: Option<DiskSpace>,
     /// Why this node evicts nothing although eviction is enabled and its disk is nearly full.
     pub eviction_blocked: Option<EvictionBlocked>,
     /// Set if the nodes' states have diverged and no majority can decide, which needs an operator.

@@ -53,7 +53,7 @@ impl Submitter {
             return Box::pin(std::future::ready(Err(Rejection::NotYet(needed).into())));
         }
         if let Some(node) = self.disks.full().filter(|_| command.adds()) {
-            return Box::pin(std::future::ready(Err(SubmitError::NoRoom(node))));
+            return Box::pin(std::future::ready(Err(SubmitError::NoDiskSpace(node))));
         }
         let early = match &command {
             Command::Acknowledge { seq, .. } if planted::is(Bug::AckBeforeCommit) => Some(*seq),

@@ -1,7 +1,5 @@
 //! Three nodes over loopback: any node takes any command, a leader's death is survived, and a
 //! wiped node is not let back in.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 #![expect(clippy::unwrap_used, reason = "a failed helper is a failed test")]
 
@@ -86,7 +84,7 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
 async fn a_node_that_is_removed_learns_it_and_its_number_is_never_given_again() {
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
     let [(one, _), (two, _), (three, seen)] = harness.start_three(&storages).await;
-    one.submit(Command::Rules { version: 2 }, test_deadline()).await.unwrap();
+    one.submit(Command::Activate { version: 2 }, test_deadline()).await.unwrap();
     one.change_nodes(NodeChange::Lead { node: 1 }, test_deadline()).await.unwrap();
     // Simulate a leader that died halfway through a removal: the node stays a member until the request is retried.
     one.submit(Command::RetireNode { node: 3 }, test_deadline()).await.unwrap();
@@ -220,7 +218,8 @@ async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
     let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
     one.submit(send("a", "b", "first"), test_deadline()).await.unwrap();
     let space = || {
-        [&one, &two, &three].map(|node| node.status().room.is_some_and(|space| space.is_scarce()))
+        [&one, &two, &three]
+            .map(|node| node.status().disk_space.is_some_and(|space| space.is_scarce()))
     };
     eventually("the node itself says so", async || space() == [false, true, false]).await;
     let phone = || ("b".parse().unwrap(), DeviceId::new("phone").unwrap());
@@ -238,7 +237,7 @@ async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
                     .await;
                 if outcome.is_err() == is_full {
                     break assert!(
-                        !is_full || outcome == Err(SubmitError::NoRoom(2)),
+                        !is_full || outcome == Err(SubmitError::NoDiskSpace(2)),
                         "{outcome:?}"
                     );
                 }
@@ -284,7 +283,7 @@ async fn no_entry_writes_more_references_than_its_bound_however_sends_arrive() {
     let mut in_progress = vec![submit(create)];
     in_progress.extend((1..=300).map(to_group).map(submit));
     // A new cluster's version may rise between two entries of one batch.
-    let upgrade = submit(Command::Rules { version: roost_storage::version::NEWEST });
+    let upgrade = submit(Command::Activate { version: roost_storage::version::NEWEST });
     in_progress.extend((301..=700).map(to_group).map(submit));
     upgrade.await.unwrap();
     let mut entries = BTreeMap::<u64, usize>::new();

@@ -204,7 +204,7 @@ fn unexpected(reply: &Reply) -> RPCError<TypeConfig> {
         Reply::SnapshotChunk => "snapshot chunk",
         Reply::SnapshotInstall(_) => "snapshot install",
         Reply::Failed(_) => "failure",
-        Reply::NoRoom => "out-of-disk-space",
+        Reply::NoDiskSpace => "out-of-disk-space",
     };
     RPCError::Network(NetworkError::new(&TransportError::Lost(format!("unexpected {name} reply"))))
 }

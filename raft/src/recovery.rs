@@ -12,8 +12,6 @@
 //! A crash midway leaves the old membership, or the new one without its first commands. Both steps can be repeated.
 //!
 //! Less is lost if only a node's state is corrupt: [`take_over`] makes its log continue from a peer's state.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -128,7 +126,7 @@ pub fn newest_metadata(log: &Log, store: &Store, key: &MetadataKey) -> io::Resul
                 continue;
             };
             for command in codec::decode_batch(&batch)?.commands {
-                if let Command::Note { about, value } = command.unguarded()
+                if let Command::SetMetadata { about, value } = command.unguarded()
                     && about == key
                 {
                     newest.clone_from(value);
@@ -233,7 +231,7 @@ pub fn stand_alone(log: &Log, survey: &Survey) -> io::Result<()> {
     let nodes = BTreeMap::from([(id, MemberNode { replica: false, ..survey.own.clone() })]);
     let alone = Membership::new(vec![BTreeSet::from([id])], nodes).map_err(io::Error::other)?;
     // The first version that records removed nodes. No other member is left that would have to support it.
-    let activate = Command::Rules { version: roost_storage::version::EPOCHS };
+    let activate = Command::Activate { version: roost_storage::version::EPOCHS };
     let retired = survey.others.keys().map(|node| Command::RetireNode { node: *node });
     // Reuse the newest entry's timestamp: this machine's unverified clock must not expire anything.
     let commands = [activate].into_iter().chain(retired).chain(survey.first.iter().cloned());

@@ -80,7 +80,7 @@ pub enum Reply {
     /// The request failed, for this reason.
     Failed(String),
     /// To a snapshot chunk: the disk is full, and the transfer is aborted.
-    NoRoom,
+    NoDiskSpace,
 }
 
 /// A follower's answer to an append.

@@ -14,7 +14,7 @@ use roost_storage::store::{Store, View};
 use crate::candidates::{Candidates, Conditions};
 use crate::document::{is_fingerprint_of, texts};
 use crate::limits::{MAX_CANDIDATES, MAX_PAGE_TIME};
-use crate::{Error, Index, Query, QueryError, State};
+use crate::{Error, Index, Query, QueryError};
 
 /// A reader's conversations are listed if there are at most this many. Otherwise each candidate's is looked up, until
 /// that has cost about as much as a longer list would.

@@ -2,8 +2,6 @@
 //!
 //! New documents are published in memory. They are saved once the store has a newer checkpoint, because until then a
 //! restart replays their log entries anyway.
-//!
-//! Terminology: `gave` tests whether a resume token belongs to this history.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -144,7 +142,7 @@ impl Indexer {
             }
         }
         self.folder.remove_others(self.parts.iter().filter_map(|part| part.segment.number()))?;
-        self.catch_up_target = Some((seen, mark.map(|(life, at)| Mark { life, at })));
+        self.catch_up_target = Some((seen, mark.map(|(epoch, at)| Mark { epoch, at })));
         self.saved.0 = covered;
         if covered.is_none_or(|covered| covered < self.index.journal.first()) {
             self.compare_all(now);
@@ -241,7 +239,7 @@ impl Indexer {
             return Ok(false);
         }
         self.catch_up_target = None;
-        if mark.is_some_and(|mark| !self.store.lineage().gave(mark)) {
+        if mark.is_some_and(|mark| !self.store.lineage().has_issued(mark)) {
             self.index.record_problem(&"it is of another cluster, or from before a restore");
             self.discard()?;
         }
@@ -375,7 +373,7 @@ impl Indexer {
             format: manifest::format(),
             covered: self.scan.is_none().then(|| self.index.journal.covered().0),
             seen: lineage.applied.map_or(0, |position| position.index + 1),
-            mark: lineage.mark().map(|mark| (mark.life, mark.at)),
+            mark: lineage.mark().map(|mark| (mark.epoch, mark.at)),
             segments: self.parts.iter().filter_map(entry).collect(),
         };
         self.folder.save(&manifest, self.merge.as_ref().map(|merge| merge.number))?;

@@ -7,8 +7,6 @@
 //! The store is on fjall. It is checkpointed and opened again before each step, so that the step finds nothing in
 //! memory.
 //! Printed is the CPU time of the thread that applies or reads. Linux only.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 #![allow(clippy::print_stdout, reason = "it prints figures")]
 
 use std::path::{Path, PathBuf};
@@ -120,9 +118,9 @@ impl Bench {
 
 fn entries(folder: &Path, members: usize) {
     let mut bench = Bench::open(folder, 0);
-    bench.run(Command::Rules { version: version::PERMISSIONS });
+    bench.run(Command::Activate { version: version::PERMISSIONS });
     let id = bench.channel(members);
-    bench.run(Command::Rules { version: version::STREAMS });
+    bench.run(Command::Activate { version: version::STREAMS });
     let conversation = || id.clone();
     for (name, command) in [
         (
@@ -147,7 +145,7 @@ fn entries(folder: &Path, members: usize) {
 /// The time in milliseconds for a member to read a backlog under this version: the best of five runs.
 fn backlog(folder: &Path, version: u32) -> f64 {
     let mut bench = Bench::open(folder, 0);
-    bench.run(Command::Rules { version });
+    bench.run(Command::Activate { version });
     let ids: Vec<_> = (0..BACKLOG.1).map(|_| bench.channel(STREAM_MEMBERS + 1)).collect();
     bench.settle();
     for id in ids.iter().cycle().take(BACKLOG.0) {

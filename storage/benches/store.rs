@@ -109,7 +109,7 @@ fn store(feed: &mut Feed) -> (TempDir, Store) {
     let options = StoreOptions { inline_checkpoints: true, ..StoreOptions::default() };
     let engine = Arc::new(MemoryEngine::new());
     let store = Store::open(disk, Path::new("store"), engine, options).expect("a new store");
-    apply_to(&store, &feed.entry(vec![Command::Rules { version: NEWEST_VERSION }]));
+    apply_to(&store, &feed.entry(vec![Command::Activate { version: NEWEST_VERSION }]));
     for entry in feed.creations() {
         apply_to(&store, &entry);
     }

@@ -8,7 +8,7 @@ use crate::{Fault, files, reports};
 /// The state machine versions, named for what each introduced.
 ///
 /// The meaning of a log entry never changes: one node replays today what another applied before an upgrade. New behaviour
-/// in `apply` therefore depends on the active version, which [`Command::Rules`](crate::command::Command::Rules) raises once
+/// in `apply` therefore depends on the active version, which [`Command::Activate`](crate::command::Command::Activate) raises once
 /// all nodes support it. A version that introduced unrelated features has a name for each. `docs/storage.md` lists all
 /// changes.
 pub mod version {

@@ -135,10 +135,10 @@ fn body<'a>(what: &str, bytes: &'a [u8]) -> Result<&'a [u8], Fault> {
 }
 
 fn check_length(what: &str, bytes: &[u8], max_len: usize) -> Result<(), Fault> {
-    let most = max_len.min(MAX_DECODE_BYTES);
-    if bytes.len() > most {
+    let max = max_len.min(MAX_DECODE_BYTES);
+    if bytes.len() > max {
         let len = bytes.len();
-        return Err(Fault::invariant(format!("{what} has {len} bytes, more than {most}")));
+        return Err(Fault::invariant(format!("{what} has {len} bytes, more than {max}")));
     }
     Ok(())
 }

@@ -45,11 +45,11 @@ pub const MAX_CAME_BACK: usize = 256;
 /// Jumps of the stamps that the state remembers, to come back to where they began.
 pub const MAX_JUMPS: usize = 16;
 /// Lives of the cluster that the state remembers: processes that led, one after the other.
-pub const MAX_LIVES: usize = 1_024;
+pub const MAX_EPOCHS: usize = 1_024;
 /// Most nodes that may leave a cluster in its life.
 pub const MAX_RETIRED_NODES: usize = 4_096;
 /// Longest note.
-pub const MAX_NOTE_BYTES: usize = 4 * 1024;
+pub const MAX_METADATA_BYTES: usize = 4 * 1024;
 /// Commands at which one step of the search for long queues, or for messages to release, ends.
 pub const STEP_COMMANDS: usize = 1_000;
 /// Records read at which such a step ends.
@@ -120,7 +120,7 @@ const _: () = assert!(MAX_MEMBERS_TOLD_OF_CHANGES * (MAX_ID_BYTES + 16) <= MAX_V
 const _: () = assert!(ENDINGS_BLOCK as usize * 18 + 16 <= MAX_VALUE_BYTES);
 // The state: both lists of lives, the nodes that left, the webhooks with texts of 256 bytes, and the membership.
 const _: () = assert!(
-    (2 * MAX_LIVES + MAX_CAME_BACK) * 18
+    (2 * MAX_EPOCHS + MAX_CAME_BACK) * 18
         + MAX_RETIRED_NODES * 9
         + MAX_WEBHOOKS * (MAX_URL_BYTES + (MAX_WEBHOOK_SECRETS + MAX_WEBHOOK_KINDS + 2) * 260)
         + 64 * 1024

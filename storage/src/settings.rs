@@ -38,11 +38,11 @@ fn check_condition(tx: &Tx<'_>, condition: &Condition) -> Result<(), Refusal> {
     let state = &tx.ledger.state;
     let holds = match condition {
         Condition::Settings(version) => state.settings_version == *version,
-        Condition::Note { about, value } => {
+        Condition::Metadata { about, value } => {
             tx.metadata_at(&store::keys::metadata(about))? == *value
         }
         Condition::Webhook { id, settings } => state.feed.settings_of(id) == settings.as_deref(),
-        Condition::Feed(kept) => state.feed.kept == *kept,
+        Condition::Feed(retention_limits) => state.feed.retention_limits == *retention_limits,
         Condition::Grounds { user, grounds } => {
             state.require(condition.version())?;
             check_size("grounds", grounds.len(), MAX_MEMBERS_PER_COMMAND)?;

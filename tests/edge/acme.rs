@@ -53,8 +53,8 @@ async fn await_warning(node: &TestNode, words: &str) {
 
 /// Sets or removes a setting. Returns whether the cluster accepted the change.
 async fn set_metadata(node: &TestNode, name: &str, value: Option<Bytes>) -> bool {
-    // A `Note` command sets or removes the metadata record with the key `about`.
-    let command = Command::Note { about: MetadataKey::Setting(name.parse().unwrap()), value };
+    let command =
+        Command::SetMetadata { about: MetadataKey::Setting(name.parse().unwrap()), value };
     node.node.cluster().submit(command, Instant::now() + DEADLINE).await.is_ok()
 }
 

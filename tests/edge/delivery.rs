@@ -59,7 +59,7 @@ async fn group(node: &TestNode) -> (JsonClient, Value, Vec<JsonClient>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_busy_group_gets_each_message_once_and_each_acknowledgement_is_answered() {
-    let node = TestNode::start_with(|edge| edge.look_interval = NEVER).await;
+    let node = TestNode::start_with(|edge| edge.poll_interval = NEVER).await;
     let (mut sender, group, mut readers) = group(&node).await;
     let sending = async {
         for number in 1..=30 {

@@ -10,9 +10,12 @@ use crate::support::TestNode;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_login_over_the_limit_is_admitted_and_the_evicted_device_is_closed_as_replaced() {
     let node = TestNode::start().await;
-    // `Rules` activates a state machine version.
-    let rules = Command::Rules { version: 2 };
-    node.node.cluster().submit(rules, Instant::now() + roost_launcher::DEADLINE).await.unwrap();
+    let active_version = Command::Activate { version: 2 };
+    node.node
+        .cluster()
+        .submit(active_version, Instant::now() + roost_launcher::DEADLINE)
+        .await
+        .unwrap();
     let token = node.token("alice");
     let mut phone = node.websocket().await;
     phone.connect(&token, "phone", json!({})).await;

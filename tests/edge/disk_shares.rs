@@ -69,7 +69,7 @@ async fn a_user_stores_a_tenth_of_the_disk_a_day_and_is_the_first_to_be_held_bac
     let (data, _) = node.close().await;
     let node = start(data, 200 * MIB).await;
     let disk = || node.node.cluster().tightest_disk().unwrap();
-    let other_bytes = disk().most * 86 / 100 - disk().used;
+    let other_bytes = disk().max * 86 / 100 - disk().used;
     std::fs::write(node.data().join("other"), vec![7; other_bytes as usize]).unwrap();
     eventually("space is scarce", async || disk().is_scarce()).await;
     assert_eq!(flood(&node, "eve").await, 0);

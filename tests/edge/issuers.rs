@@ -33,8 +33,8 @@ async fn a_revocation_ends_the_tokens_and_urls_of_one_issuer_also_after_a_restar
     wait_for_newest_version(&node).await;
     let file = try_upload(&node, "ann", "", vec![1]).await.1["file"]["id"].take();
     let url_of = async |node: &TestNode, token: &str| {
-        let wanted = Some(json!({ "files": [{ "id": file }] }));
-        node.http("POST", "/v1/file-urls", Some(token), wanted).await.1["urls"][0]
+        let payload = Some(json!({ "files": [{ "id": file }] }));
+        node.http("POST", "/v1/file-urls", Some(token), payload).await.1["urls"][0]
             .as_str()
             .unwrap()
             .to_owned()
@@ -120,8 +120,8 @@ async fn a_url_that_a_backend_requested_for_a_user_ends_with_that_users_sign_out
     wait_for_newest_version(&node).await;
     let file = try_upload(&node, "ann", "", vec![1]).await.1["file"]["id"].take();
     for _ in 0..2 {
-        let wanted = Some(json!({ "files": [{ "id": file, "user": "ann" }] }));
-        let signed = node.admin_request("POST", "/v1/file-urls", wanted).await;
+        let payload = Some(json!({ "files": [{ "id": file, "user": "ann" }] }));
+        let signed = node.admin_request("POST", "/v1/file-urls", payload).await;
         let url = signed["urls"][0].as_str().unwrap();
         assert_eq!(status(&node, url, "").await, 200);
         node.admin_request("POST", "/v1/users/ann/sign-out", None).await;
@@ -163,7 +163,7 @@ async fn a_push_registration_without_an_issuer_gets_no_content_after_any_revocat
     let about = MetadataKey::Device("ann".parse().unwrap(), "phone".parse().unwrap());
     let value = Some(json!({ "token": "t" }).to_string().into());
     let deadline = tokio::time::Instant::now() + DEADLINE;
-    node.node.cluster().submit(Command::Note { about, value }, deadline).await.unwrap();
+    node.node.cluster().submit(Command::SetMetadata { about, value }, deadline).await.unwrap();
     let settings = json!({ "kinds": ["push", "preview"] });
     let hook = Hook::set(&node, "push", settings, |_| (200, String::new())).await;
     let notice = async |number: usize| {

@@ -57,7 +57,7 @@ fn tail(node: &TestNode, user: &str) -> u64 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sessions_and_bots_at_a_follower_are_woken_by_a_stream() {
     // Delivery must not depend on queue polling.
-    let cluster = Cluster::start_with(3, |options| options.look_interval = NEVER).await;
+    let cluster = Cluster::start_with(3, |options| options.poll_interval = NEVER).await;
     let node = cluster.node(cluster.follower());
     let mut early = node.client("early", "phone").await;
     let group = large_group(node).await;
@@ -119,8 +119,7 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
         let about = MetadataKey::Device(user.clone(), "phone".parse().unwrap());
         let kind = roost_storage::devices::DeviceKind::App;
         let value = Some(json!({ "token": name }).to_string().into());
-        // A `Note` command sets or removes the metadata record with the key `about`.
-        [Command::RegisterDevice { user, device, kind }, Command::Note { about, value }]
+        [Command::RegisterDevice { user, device, kind }, Command::SetMetadata { about, value }]
     });
     let submitted = commands.map(|it| node.node.cluster().submit(it, Instant::now() + DEADLINE));
     futures_util::future::try_join_all(submitted.collect::<Vec<_>>()).await.unwrap();

@@ -32,7 +32,7 @@ async fn send_text(client: &mut JsonClient, ids: std::ops::Range<u64>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_long_absent_device_learns_how_much_it_missed() {
-    let node = TestNode::start_with(|edge| edge.look_interval = Duration::from_millis(200)).await;
+    let node = TestNode::start_with(|edge| edge.poll_interval = Duration::from_millis(200)).await;
     let mut alice = node.client("alice", "phone").await;
     let mut slow = node.websocket().await;
     slow.connect(&node.token("bob"), "watch", json!({ "window": 2 })).await;

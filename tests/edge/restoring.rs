@@ -42,10 +42,9 @@ impl Fixture {
     async fn new(marks: bool) -> Self {
         let node = TestNode::start().await;
         if marks {
-            // `Rules` activates a state machine version.
-            submit_command(&node, Command::Rules { version: 2 }).await;
+            submit_command(&node, Command::Activate { version: 2 }).await;
             // `Life` begins a new epoch.
-            submit_command(&node, Command::Life { id: 1 }).await;
+            submit_command(&node, Command::BeginEpoch { id: 1 }).await;
         }
         send_text(&node, "before", 1..=5).await;
         let mut bob = node.client("bob", "phone").await;
@@ -67,7 +66,7 @@ impl Fixture {
         let (_, keys) = self.node.stop().await;
         let node = start(self.backup, keys, self.address).await;
         if marks {
-            submit_command(&node, Command::Life { id: 2 }).await;
+            submit_command(&node, Command::BeginEpoch { id: 2 }).await;
         }
         node
     }

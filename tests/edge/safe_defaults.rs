@@ -86,7 +86,7 @@ async fn the_defaults_of_0_1_5_count_as_not_chosen_in_the_store_and_in_a_request
         "blocks": "strict", "user_rate": null,
     });
     let about = MetadataKey::Setting("policies".parse().unwrap());
-    let record = Command::Note { about, value: Some(old.to_string().into()) };
+    let record = Command::SetMetadata { about, value: Some(old.to_string().into()) };
     node.node.cluster().submit(record, tokio::time::Instant::now() + DEADLINE).await.unwrap();
     assert_eq!(shown().await, expected);
     set_policies(&node, old).await;

@@ -3,8 +3,6 @@
 //! Each node measures its disk every few seconds and reports to its peers ([`monitor`](crate::monitor)). All store the
 //! same data, so if one is full, all reject commands that grow the store. Commands that free space continue. A replica's
 //! disk does not count: it [stops serving](crate::fitness) instead.
-//!
-//! Terminology: `most` is a disk's usage limit.
 
 pub(crate) mod space;
 pub(crate) mod policy;
@@ -83,18 +81,18 @@ impl Disks {
             let before = non_replicas.get(node);
             let (full, scarce) = (DiskSpace::is_full, DiskSpace::is_scarce);
             let was = |state: fn(DiskSpace) -> bool| before.is_some_and(|before| state(*before));
-            let DiskSpace { used, most } = *space;
+            let DiskSpace { used, max } = *space;
             if full(*space) && !was(full) {
                 tracing::error!(
                     node,
                     used,
-                    most,
+                    max,
                     "a node's disk is full: nothing is added until disk space is freed"
                 );
             } else if scarce(*space) && !was(scarce) {
-                tracing::warn!(node, used, most, "a node's disk is nearly full");
+                tracing::warn!(node, used, max, "a node's disk is nearly full");
             } else if !full(*space) && was(full) {
-                tracing::info!(node, used, most, "a node has enough disk space again");
+                tracing::info!(node, used, max, "a node has enough disk space again");
             }
         }
         let full = disks.iter().find(|(_, space)| space.is_full());
@@ -168,7 +166,7 @@ impl Disks {
             .values()
             .copied()
             .filter(|space| space.is_full())
-            .max_by_key(|space| space.most)
+            .max_by_key(|space| space.max)
     }
 
     /// Records whether the smallest voter's data would fit if it replaced this full node's store and log.
@@ -233,7 +231,7 @@ mod tests {
         let record = |used: &[(NodeId, u64)]| {
             disks.record_space(
                 used.iter()
-                    .map(|(node, used)| (*node, DiskSpace { used: *used, most: 100 }))
+                    .map(|(node, used)| (*node, DiskSpace { used: *used, max: 100 }))
                     .collect(),
             )
         };

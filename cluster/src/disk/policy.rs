@@ -1,6 +1,4 @@
 //! Every decision about how much of a disk Roost may use: one measurement, and a pure function of it for each consumer.
-//!
-//! Terminology: `most` is a disk's usage limit.
 
 use super::space::DiskSpace;
 
@@ -72,7 +70,7 @@ const _: () = assert!(is_below(Consumer::Transfer, Consumer::Writes));
 impl DiskSpace {
     /// The bytes that a consumer may add.
     pub fn available(self, consumer: Consumer) -> u64 {
-        consumer.share_of(self.most).saturating_sub(self.used)
+        consumer.share_of(self.max).saturating_sub(self.used)
     }
 
     /// Whether nothing may be added.
@@ -87,7 +85,7 @@ impl DiskSpace {
 
     /// Whether this many bytes, in place of all its data, would cause no eviction.
     pub(crate) fn holds(self, bytes: u64) -> bool {
-        bytes < Consumer::Data.share_of(self.most)
+        bytes < Consumer::Data.share_of(self.max)
     }
 
     /// The same disk with more bytes on it.
@@ -155,10 +153,7 @@ pub struct DiskUsage {
 impl DiskUsage {
     /// The usage that decides whether writes are rejected. It includes every file.
     pub fn space(self) -> DiskSpace {
-        DiskSpace {
-            used: self.own().saturating_add(self.other),
-            most: self.allowance(self.foreign),
-        }
+        DiskSpace { used: self.own().saturating_add(self.other), max: self.allowance(self.foreign) }
     }
 
     /// Returns a copy with `bytes` of the other files attributed to the search index.

@@ -1,8 +1,6 @@
 //! Decides whether eviction can resolve a disk shortage, and how many bytes it must free.
 //!
 //! Pure logic over a node's measurements; [`eviction`](crate::eviction) acts on the result.
-//!
-//! Terminology: `most` is a disk's usage limit.
 
 use std::fmt;
 
@@ -118,7 +116,7 @@ impl DiskGauge {
     }
 
     pub(crate) fn need(self) -> DiskAction {
-        let DiskSpace { used, most: limit } = self.usage.space();
+        let DiskSpace { used, max: limit } = self.usage.space();
         let is_nearly_full = used >= Consumer::Data.share_of(limit);
         if planted::is(Bug::EvictsForForeignFiles) && is_nearly_full {
             return DiskAction::Evict {

@@ -9,5 +9,5 @@ pub struct DiskSpace {
     pub used: u64,
     /// The maximum usage in bytes, at which writes are rejected. Space beyond it is reserved for operations that free
     /// space.
-    pub most: u64,
+    pub max: u64,
 }

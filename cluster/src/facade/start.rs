@@ -169,7 +169,7 @@ impl Cluster {
             };
             let unreadable = |why| StartError::Replica(format!("cannot list its files: {why}"));
             let files = Arc::new(Files::new(parts.map_err(unreadable)?, epoch(&options)));
-            let measure = options.measure_room.clone().map(|measure| files.counted_in(measure));
+            let measure = options.measure_disk.clone().map(|measure| files.counted_in(measure));
             let progress = {
                 let (shard, disk, store) = (options.shard, disk.clone(), store.clone());
                 let baseline = RecordFile::new(disk.clone(), shard, BASELINE_FILE, &store);

@@ -190,7 +190,7 @@ impl Cluster {
     /// Refuses a file of this length if a voter's disk would have too little space for it.
     ///
     /// # Errors
-    /// [`SubmitError::NoRoom`].
+    /// [`SubmitError::NoDiskSpace`].
     pub async fn check_space(&self, size: u64) -> Result<(), SubmitError> {
         self.inner.files.check_space(&self.inner.group, &self.inner.disks, size)
     }

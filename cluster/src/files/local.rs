@@ -1,6 +1,4 @@
 //! This node's storage for the chunks (*parts*) of uploaded files, and its disk space accounting.
-//!
-//! Terminology: `most` is a disk's usage limit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -102,7 +100,7 @@ impl Files {
             if let Some(space) = disks.of(node)
                 && incoming_bytes.max(1) > space.available(Consumer::Uploads)
             {
-                return Err(SubmitError::NoRoom(node));
+                return Err(SubmitError::NoDiskSpace(node));
             }
         }
         Ok(())
@@ -123,7 +121,7 @@ impl Files {
 /// other files, so it triggers no eviction.
 fn with_inodes(usage: DiskUsage, (free, all): (u64, u64)) -> DiskUsage {
     let space = usage.space();
-    let rejection_threshold = u128::from(Consumer::Uploads.share_of(space.most) + 1);
+    let rejection_threshold = u128::from(Consumer::Uploads.share_of(space.max) + 1);
     let used = rejection_threshold
         - rejection_threshold * u128::from(free.min(all)) / u128::from(all.max(1));
     let adjusted =

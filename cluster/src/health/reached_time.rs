@@ -38,7 +38,7 @@ impl ReachedTime {
 
     /// The command that stores it.
     pub(crate) fn command(self) -> Command {
-        Command::Note { about: Self::key(), value: Some(codec::encode(&self).into()) }
+        Command::SetMetadata { about: Self::key(), value: Some(codec::encode(&self).into()) }
     }
 
     /// The time that has certainly passed, if a clock shows `now_ms`.

@@ -238,7 +238,7 @@ fn answers_keep_their_bytes() {
                 unix_ms: 300,
                 digests: vec![(7, 9)],
                 elected: Some((4, 3)),
-                space: Some(DiskSpace { used: 1, most: 300 }),
+                space: Some(DiskSpace { used: 1, max: 300 }),
             }),
             "010902fb2c010107090104030101fb2c01",
         ),

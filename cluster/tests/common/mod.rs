@@ -154,7 +154,7 @@ impl TestCluster {
             log_keep_entries: 1_000,
             expire_every: Duration::from_millis(100),
             authority: None,
-            measure_room: Some(Arc::new({
+            measure_disk: Some(Arc::new({
                 let disk = storage.space.clone();
                 move |store| {
                     let usage = *disk.lock();

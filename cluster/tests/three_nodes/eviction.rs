@@ -85,7 +85,7 @@ async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
     set(&nodes[0], Some(0)).await;
     for node in &nodes {
         wait_for_recovery(node).await;
-        let is_back = async || node.status().room.is_some_and(|space| !space.is_scarce());
+        let is_back = async || node.status().disk_space.is_some_and(|space| !space.is_scarce());
         eventually("the space is back", is_back).await;
     }
     let (eviction, left) = state(&nodes[2]).await;
@@ -106,7 +106,7 @@ async fn other_files_on_one_disk_refuse_writes_and_delete_nothing() {
         }
         wait_until_blocked(&nodes[2], EvictionBlocked::OtherFiles).await;
         let refused = nodes[2].submit(send("alice", "bob", "more"), test_deadline()).await;
-        assert_eq!(refused, Err(SubmitError::NoRoom(3)));
+        assert_eq!(refused, Err(SubmitError::NoDiskSpace(3)));
         let (eviction, left) = state(&nodes[0]).await;
         assert_eq!((eviction.rounds, left), (0, MESSAGES));
     }

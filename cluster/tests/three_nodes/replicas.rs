@@ -170,7 +170,7 @@ async fn a_full_replica_stops_no_send_and_evicts_nothing() {
     let mut fixture = Fixture::new(1).await;
     fixture.nodes[0].1.space.lock().store = 1_000_000;
     eventually("it has measured that", async || {
-        fixture.node(1).status().room.is_some_and(|it| it.used == 1_000_000)
+        fixture.node(1).status().disk_space.is_some_and(|it| it.used == 1_000_000)
     })
     .await;
     let evict = Command::SetEviction { enabled: Some(true), min_age_ms: None };
@@ -241,7 +241,7 @@ async fn a_full_replica_serves_again_once_what_filled_it_is_deleted() {
         node.store().checkpoint().unwrap();
     }
     eventually("it has measured that", async || {
-        fixture.node(1).status().room.is_some_and(|it| it.used > 1_000_000)
+        fixture.node(1).status().disk_space.is_some_and(|it| it.used > 1_000_000)
     })
     .await;
     fixture.nodes[1].1.space.lock().limit = 1_000_000;

@@ -100,7 +100,7 @@ proptest! {
     #[test]
     fn no_item_is_longer_than_its_bound(item in item()) {
         let bound = item.encoded_bound();
-        prop_assert!(bound <= item.encoded_most());
+        prop_assert!(bound <= item.encoded_max());
         let push = |items| Frame::Push(Push::Items(build!(ItemsPush { items, tail: 1, applied: 1 })));
         for encoding in ENCODINGS {
             let empty = frame_bytes(encoding, &push(vec![])).len();

@@ -212,7 +212,7 @@ impl Replica {
             }
             ReceiveError::NoSpace => {
                 tracing::warn!("the disk is full: this node cannot catch up from a snapshot");
-                return Reply::NoRoom;
+                return Reply::NoDiskSpace;
             }
             ReceiveError::Fault(_) if planted::is(Bug::SnapshotFaultIgnored) => {}
             ReceiveError::Fault(fault) => self.stopper.stop(fault).await,

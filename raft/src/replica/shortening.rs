@@ -1,6 +1,4 @@
 //! Purging the log early: when the disk is short of space, and to erase deleted text.
-//!
-//! Terminology: `look_for_room` checks for free disk space.
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -29,7 +27,8 @@ impl Replica {
             (self.store.clone(), self.log.clone(), oneshot::channel());
         let seal = move || {
             // Otherwise the log would wait for that space, and take no entries meanwhile.
-            store.look_for_room(log.segment_bytes().saturating_sub(log.stats().recycled_bytes))?;
+            store
+                .poll_disk_space(log.segment_bytes().saturating_sub(log.stats().recycled_bytes))?;
             log.seal(Box::new(|result| drop(done.send(result))))
         };
         host::blocking(seal).await?;

@@ -2,8 +2,6 @@
 //!
 //! Only a local disk fault stops the node. If the disk is full or the file is invalid, the received data is removed and
 //! the leader is notified.
-//!
-//! Terminology: `look_for_room` checks for free disk space.
 
 use std::io;
 use std::sync::Arc;
@@ -176,7 +174,7 @@ impl SnapshotReceiver {
                 "this chunk does not belong to a transfer in progress",
             ))?;
             if offset + known == 0 {
-                it.store.look_for_room(it.required_bytes)?;
+                it.store.poll_disk_space(it.required_bytes)?;
             }
             // A repeat, or a late probe, must not replace a newer transfer.
             let Some(new) = bytes.get(known as usize..).filter(|new| !new.is_empty()) else {

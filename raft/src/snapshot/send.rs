@@ -265,7 +265,7 @@ async fn send_chunk(
             pacing.took(len, began.elapsed());
             Ok(())
         }
-        Reply::NoRoom => Err(refused_for_now(Reply::NoRoom).await),
+        Reply::NoDiskSpace => Err(refused_for_now(Reply::NoDiskSpace).await),
         other => Err(refused(other)),
     }
 }
@@ -279,7 +279,7 @@ async fn refused_for_now(reply: Reply) -> SendError {
 fn refused(reply: Reply) -> SendError {
     match reply {
         Reply::Failed(reason) => SendError::Refused(reason),
-        Reply::NoRoom => SendError::NoSpace,
+        Reply::NoDiskSpace => SendError::NoSpace,
         _ => SendError::Refused("unexpected reply to a snapshot".to_owned()),
     }
 }

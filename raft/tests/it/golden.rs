@@ -123,7 +123,7 @@ fn peer_messages_keep_their_bytes() {
         ),
         (Reply::SnapshotChunk, "0103"),
         (Reply::Failed("no".to_owned()), "0105026e6f"),
-        (Reply::NoRoom, "0106"),
+        (Reply::NoDiskSpace, "0106"),
     ];
     assert_golden(replies.map(|(reply, golden)| (encoded(&reply), golden)));
 }

@@ -133,9 +133,9 @@ async fn a_full_disk_loses_the_part_and_reports_it_and_the_node_continues() {
     assert_eq!(incoming(&disk).len(), 1);
 
     disk.fill_at(disk.operations() + 1);
-    assert!(matches!(send_chunk(&replica, 1, 4).await, Reply::NoRoom));
+    assert!(matches!(send_chunk(&replica, 1, 4).await, Reply::NoDiskSpace));
     assert!(incoming(&disk).is_empty(), "the part still takes room");
-    assert!(matches!(send_chunk(&replica, 2, 0).await, Reply::NoRoom));
+    assert!(matches!(send_chunk(&replica, 2, 0).await, Reply::NoDiskSpace));
 
     disk.make_room();
     assert!(matches!(call_replica(&replica, vote()).await, Reply::Vote(_)));

@@ -2,9 +2,6 @@
 //! a plain scan of history does, a stale one finds a part of that, and deleted text leaves the files.
 //!
 //! `ROOST_TEST_SEED` chooses other runs, and `ROOST_TEST_BREADTH` so many times as many.
-//!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `wanted` is a
-//! command's payload.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -50,7 +47,7 @@ fn make_searchable(command: &mut Command) {
         Command::Send { body, .. }
         | Command::Revise { revision: Revision::Edit { body }, .. }
         | Command::Post {
-            wanted: PostRequest::Message { body, .. } | PostRequest::Edit { body, .. },
+            payload: PostRequest::Message { body, .. } | PostRequest::Edit { body, .. },
             ..
         } => body,
         Command::Retired(Retired::Amend(amendment)) => match &mut amendment.body {
@@ -153,7 +150,10 @@ impl<'a> Run<'a> {
         let (leader, saved) = (Node::empty(), BTreeSet::new());
         let mut run =
             Self { leader, node, is_cut_off: false, clock_jumps, generator, rng, saved, seen };
-        run.apply(&[Command::Rules { version: NEWEST_VERSION }, Command::Life { id: seed }]);
+        run.apply(&[
+            Command::Activate { version: NEWEST_VERSION },
+            Command::BeginEpoch { id: seed },
+        ]);
         run
     }
 
@@ -172,7 +172,7 @@ impl<'a> Run<'a> {
 
     fn write(&mut self) {
         const FREQUENT_KINDS: [Kind; 6] =
-            [Kind::Send, Kind::Post, Kind::Post, Kind::Revise, Kind::Amend, Kind::Wish];
+            [Kind::Send, Kind::Post, Kind::Post, Kind::Revise, Kind::Amend, Kind::SetPreferences];
         let jumps = u32::from(self.clock_jumps);
         let day_ms = DAY_MS.cast_signed();
         let later_ms = self.rng.weighted(&[

@@ -1,6 +1,4 @@
 //! The index's files: restarts, damage, other versions and histories, a full disk, and the purge of deleted text.
-//!
-//! Terminology: `Command::Life` begins an epoch.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -142,7 +140,7 @@ fn an_index_of_another_history_is_discarded() {
         let lost = saved(|_| {});
         let mut restored = Node::new(|_| {});
         if entries > 0 {
-            restored.run(vec![Command::Life { id: 2 }]);
+            restored.run(vec![Command::BeginEpoch { id: 2 }]);
         }
         (0..entries).for_each(|_| restored.send("ann", "bob", ["other word"]));
         restored.stop(StopMode::Shutdown);

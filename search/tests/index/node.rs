@@ -1,6 +1,4 @@
 //! A store with its log and its index, which lags until a test steps it.
-//!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -78,7 +76,10 @@ impl Node {
     pub(crate) fn new(change: impl FnOnce(&mut Options)) -> Self {
         let mut node = Self::empty();
         change(&mut node.options);
-        node.apply(vec![Command::Rules { version: NEWEST_VERSION }, Command::Life { id: 1 }]);
+        node.apply(vec![
+            Command::Activate { version: NEWEST_VERSION },
+            Command::BeginEpoch { id: 1 },
+        ]);
         node.enable();
         node.settle();
         node

@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use roost_storage::command::{Command, Condition};
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -27,7 +27,7 @@ const SETS: [char; 2] = ['a', 'b'];
 /// Records per set. In base64 they hold 24 KiB of certificates.
 const MAX_PARTS: usize = 8;
 /// Longest certificate chain, in bytes of DER.
-pub const MAX_CHAIN_BYTES: usize = MAX_PARTS * MAX_NOTE_BYTES / 4 * 3;
+pub const MAX_CHAIN_BYTES: usize = MAX_PARTS * MAX_METADATA_BYTES / 4 * 3;
 const VERSION: u32 = 1;
 
 /// The certificate with its chain, and its key, all DER in base64.
@@ -125,15 +125,15 @@ fn split(issued: &Issued, set: char) -> Result<Vec<(String, Bytes)>, String> {
     for chain_len in (0..=issued.chain.len()).rev() {
         let (first, rest) = issued.chain.split_at(chain_len);
         let joined = rest.join(",").into_bytes();
-        let parts = joined.len().div_ceil(MAX_NOTE_BYTES);
+        let parts = joined.len().div_ceil(MAX_METADATA_BYTES);
         let head = Head {
             version: VERSION,
             issued: Issued { chain: first.to_vec(), ..issued.clone() },
             rest: (parts > 0).then(|| Rest { set, parts, sha256: digest(&joined) }),
         };
         let head = serde_json::to_vec(&head).map_err(|why| why.to_string())?;
-        if head.len() <= MAX_NOTE_BYTES && parts <= MAX_PARTS {
-            let parts = joined.chunks(MAX_NOTE_BYTES).enumerate();
+        if head.len() <= MAX_METADATA_BYTES && parts <= MAX_PARTS {
+            let parts = joined.chunks(MAX_METADATA_BYTES).enumerate();
             let parts = parts.map(|(n, bytes)| (part_name(set, n), Bytes::copy_from_slice(bytes)));
             return Ok(parts.chain([(HEAD.to_owned(), head.into())]).collect());
         }
@@ -176,8 +176,10 @@ pub(super) async fn save(service: &Core, issued: &Issued) -> Result<(), Failure>
             let version = service.cluster().store().settings_version().unwrap_or(0);
             let records = read_records(|name| service.reads.metadata(&metadata_key(name)))?;
             let write = next_write(&records, issued).map_err(bad_request)?.map(|(name, value)| {
-                // A `Note` command sets or removes the metadata record with the key `about`.
-                (Command::Note { about: metadata_key(&name), value }, Condition::Settings(version))
+                (
+                    Command::SetMetadata { about: metadata_key(&name), value },
+                    Condition::Settings(version),
+                )
             });
             let wrote = write.is_some();
             Ok::<_, roost_protocol::ErrorBody>((write, wrote))
@@ -214,7 +216,7 @@ mod tests {
             records.insert(name, value.unwrap());
             let new = issued(fill, sizes);
             while let Some((name, value)) = next_write(&records, &new).unwrap() {
-                assert!(value.as_ref().is_none_or(|value| value.len() <= MAX_NOTE_BYTES));
+                assert!(value.as_ref().is_none_or(|value| value.len() <= MAX_METADATA_BYTES));
                 assert!(names().any(|known| known == name));
                 match value {
                     Some(value) => records.insert(name, value),

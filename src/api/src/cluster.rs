@@ -25,10 +25,12 @@ pub struct NodeStatus {
     pub build: Option<String>,
     /// The newest state machine version that this build supports.
     #[schema(required, nullable = false, minimum = 1)]
-    pub knows_rules: Option<u32>,
+    #[serde(rename = "knows_rules")]
+    pub supported_version: Option<u32>,
     /// The active state machine version.
     #[schema(nullable = false, minimum = 1)]
-    pub rules: Option<u32>,
+    #[serde(rename = "rules")]
+    pub active_version: Option<u32>,
     /// Whether this node can serve requests.
     #[schema(required, nullable = false)]
     pub ready: Option<bool>,
@@ -86,7 +88,8 @@ pub struct NodeStatus {
     #[schema(nullable = false)]
     pub time: Option<TimeStatus>,
     /// This node's disk usage, where that is measured.
-    pub room: Option<DiskUsage>,
+    #[serde(rename = "room")]
+    pub disk_space: Option<DiskUsage>,
     /// Why this node evicts nothing although it is short of disk space.
     pub eviction_blocked: Option<EvictionBlocked>,
     /// Why the cluster needs an operator's attention.
@@ -236,5 +239,6 @@ pub struct DiskUsage {
     /// Bytes on its disk.
     pub used: u64,
     /// The limit in bytes, above which sends are refused.
-    pub most: u64,
+    #[serde(rename = "most")]
+    pub max: u64,
 }

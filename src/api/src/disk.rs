@@ -14,7 +14,8 @@ pub struct DiskSettings {
     pub when_full: WhenFull,
     /// The eviction cutoff, in milliseconds since the Unix epoch. No later message has been evicted.
     #[schema(required)]
-    pub kept_from_ms: Option<u64>,
+    #[serde(rename = "kept_from_ms")]
+    pub retained_from_ms: Option<u64>,
     /// The minimum age for eviction. Absent without a minimum.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -29,7 +30,8 @@ pub enum WhenFull {
     Refuse,
     /// Evict the oldest data.
     #[serde(alias = "evict")]
-    LetGo,
+    #[serde(rename = "let_go")]
+    Evict,
 }
 
 /// A change of the disk settings. Omitted fields are unchanged.

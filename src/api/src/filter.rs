@@ -46,7 +46,8 @@ pub struct FilterStatus {
     #[schema(required)]
     pub last_error: Option<String>,
     /// Whether the circuit breaker is open: after repeated failures, the filter is not asked for a while.
-    pub resting: bool,
+    #[serde(rename = "resting")]
+    pub is_circuit_open: bool,
 }
 
 /// The filter was set, or has a new secret.

@@ -172,7 +172,7 @@ impl Catalog {
     /// A full backup with all of its cluster's later parts, also those past the next full backup.
     pub fn chain<'a>(&'a self, full: &'a Name) -> Chain<'a> {
         // In a `Mark`, `life` is the epoch and `at` the log position.
-        let epoch = |file: &Name| file.origin.as_ref().map(|origin| origin.mark.life);
+        let epoch = |file: &Name| file.origin.as_ref().map(|origin| origin.mark.epoch);
         let continues = |part: &&Name| match part.order() > full.order() {
             true => part.end() >= full.end(),
             // Saved while the full backup was being written.
@@ -343,7 +343,8 @@ mod tests {
     const OTHER: &str = "bbbb00000001";
 
     fn file(cluster: &str, second: u64, start: Option<u64>, end: u64) -> String {
-        let origin = Origin { cluster: cluster.to_owned(), mark: Mark { life: 1, at: end }, start };
+        let origin =
+            Origin { cluster: cluster.to_owned(), mark: Mark { epoch: 1, at: end }, start };
         Name::new(second * 1_000, Some(origin), false).text
     }
 
@@ -484,7 +485,7 @@ mod tests {
     fn names_return_to_the_true_time_after_a_clock_was_ahead() {
         let mut files = vec![full(A, 10, 10), part(A, 9_000, 10, 20), full(A, 9_001, 20)];
         let name = |files: &[String], epoch, start, at| {
-            let origin = Origin { cluster: A.to_owned(), mark: Mark { life: epoch, at }, start };
+            let origin = Origin { cluster: A.to_owned(), mark: Mark { epoch, at }, start };
             Catalog::new(files.to_vec()).next_name_at(40_000, Some(origin), false)
         };
         assert_eq!(name(&files, 2, None, 30).time_ms, 9_002_000, "nothing links it to them");
@@ -501,7 +502,7 @@ mod tests {
     fn a_new_file_sorts_last_although_the_clock_is_behind() {
         let catalog = Catalog::new(two_chains());
         let origin =
-            |start| Origin { cluster: A.to_owned(), mark: Mark { life: 1, at: 60 }, start };
+            |start| Origin { cluster: A.to_owned(), mark: Mark { epoch: 1, at: 60 }, start };
         assert_eq!(catalog.next_name(5_000, Some(origin(Some(50))), false).time_ms, 50_000);
         assert_eq!(catalog.next_name(5_000, Some(origin(None)), false).time_ms, 51_000);
     }

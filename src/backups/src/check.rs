@@ -60,7 +60,7 @@ pub fn check_part(file: &Source) -> anyhow::Result<(PartEnds, Option<Lineage>)> 
 pub fn is_idle_part(file: &Source) -> anyhow::Result<bool> {
     let own_records = [Record::about(), Outcome::about_part()];
     let is_idle_command = |command: &Command| match command.unguarded() {
-        Command::Note { about, .. } => own_records.contains(about),
+        Command::SetMetadata { about, .. } => own_records.contains(about),
         Command::File(FileCommand::Hold { id, .. }) => *id == LOG_HOLD,
         other => {
             matches!(other, Command::Clock { .. } | Command::Forwarded(_) | Command::Pipelined(_))

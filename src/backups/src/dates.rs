@@ -16,13 +16,13 @@ pub(crate) fn correct(files: &mut [Name]) {
         for file in same_end.iter_mut() {
             let Some(Origin { cluster, mark, .. }) = &file.origin else { continue };
             // In a `Mark`, `life` is the epoch and `at` the log position.
-            let later = [(&of_epoch, mark.life), (&of_start, mark.at)]
+            let later = [(&of_epoch, mark.epoch), (&of_start, mark.at)]
                 .map(|(times, key): (&HashMap<_, u64>, u64)| times.get(&(cluster.clone(), key)));
             file.time_ms = later.into_iter().flatten().fold(file.time_ms, |ms, it| ms.min(*it));
         }
         for file in &*same_end {
             let Some(Origin { cluster, mark, .. }) = &file.origin else { continue };
-            for (times, key) in [(&mut of_epoch, Some(mark.life)), (&mut of_start, start(file))] {
+            for (times, key) in [(&mut of_epoch, Some(mark.epoch)), (&mut of_start, start(file))] {
                 if let Some(key) = key {
                     let earliest = times.entry((cluster.clone(), key)).or_insert(file.time_ms);
                     *earliest = file.time_ms.min(*earliest);

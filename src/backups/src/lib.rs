@@ -119,7 +119,7 @@ impl Record {
 
     /// The cluster's id; `None` under the initial state machine version.
     pub fn cluster(&self, lineage: &Lineage) -> Option<String> {
-        self.cluster.clone().or_else(|| lineage.first_life().map(name::cluster_id))
+        self.cluster.clone().or_else(|| lineage.first_epoch().map(name::cluster_id))
     }
 }
 

@@ -72,7 +72,7 @@ impl Name {
         let tag = origin.as_ref().map_or_else(String::new, |Origin { cluster, mark, start }| {
             let start = start.map_or_else(String::new, |start| format!("-{start}"));
             // In a `Mark`, `life` is the epoch and `at` the log position.
-            format!("-{cluster}-{:016x}{start}-{}", mark.life, mark.at)
+            format!("-{cluster}-{:016x}{start}-{}", mark.epoch, mark.at)
         });
         let (kind, sealed) =
             (if is_part { PART } else { FULL }, if is_sealed { SEALED } else { "" });
@@ -120,7 +120,7 @@ impl Name {
 }
 
 fn origin(cluster: &str, epoch: &str, start: Option<u64>, end: &str) -> Option<Origin> {
-    let mark = Mark { life: u64::from_str_radix(epoch, 16).ok()?, at: end.parse().ok()? };
+    let mark = Mark { epoch: u64::from_str_radix(epoch, 16).ok()?, at: end.parse().ok()? };
     is_cluster_id(cluster).then(|| Origin { cluster: cluster.to_owned(), mark, start })
 }
 
@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn the_format_is_stable() {
         let origin = |start| {
-            Some(Origin { cluster: cluster_id(0xabc), mark: Mark { life: 255, at: 40 }, start })
+            Some(Origin { cluster: cluster_id(0xabc), mark: Mark { epoch: 255, at: 40 }, start })
         };
         for (origin, is_sealed, text) in [
             (None, false, "roost-2026-12-20T190500Z.backup"),

@@ -58,7 +58,7 @@ impl Newer {
         let mark = last.max_by_key(Name::end).and_then(|it| it.origin).map(|origin| origin.mark);
         let reach = chosen.latest_restorable_ms().map(|ms| format!(", saved at {}", time(ms)));
         // Names alone show that, so neither the key nor intact files are needed.
-        if lineage.as_ref().zip(mark).is_some_and(|(lineage, mark)| lineage.gave(mark)) {
+        if lineage.as_ref().zip(mark).is_some_and(|(lineage, mark)| lineage.has_issued(mark)) {
             say!("The backups in {address} have nothing newer.");
             return Ok(None);
         }

@@ -209,7 +209,7 @@ fn administration() -> String {
         ("Erasure deadline", days(roost_storage::retention::erasure::MAX_DEADLINE_MS / 1_000), "At least 10 minutes; `bad_request`"),
         ("`url` of a webhook or the filter", bytes(roost_storage::webhooks::MAX_URL_BYTES), ""),
         ("Name of a push sender or WeChat account", bytes(service::MAX_OUTLET_NAME_BYTES), "Letters, digits, `-` and `_`; `bad_request`"),
-        ("`key` or `service_account` of a push sender", bytes(store::MAX_NOTE_BYTES), ""),
+        ("`key` or `service_account` of a push sender", bytes(store::MAX_METADATA_BYTES), ""),
         ("Its other texts, and its `url`", bytes(service::MAX_PUSH_TEXT_BYTES), ""),
         ("Its `hosts`", count(service::MAX_PUSH_HOSTS), ""),
         ("`kinds` of a webhook", count(roost_storage::webhooks::MAX_WEBHOOK_KINDS), ""),

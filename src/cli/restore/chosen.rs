@@ -216,7 +216,7 @@ impl Selection {
                 time(newer.time_ms)
             )
         };
-        catalog.beyond(&last, |mark| lineage.gave(mark)).into_iter().map(describe).collect()
+        catalog.beyond(&last, |mark| lineage.has_issued(mark)).into_iter().map(describe).collect()
     }
 
     /// Restores into a temporary folder, and removes that again.

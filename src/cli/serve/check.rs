@@ -103,7 +103,7 @@ pub(super) fn connection_limit(config: &NodeConfig) -> Result<(), Failure> {
     let message = format!(
         "max-connections: the open file limit of {files} allows {possible}; for {requested}, raise it to {} \
          (LimitNOFILE= or ulimit -n)",
-        requested + open_files::MOST_RESERVED
+        requested + open_files::MAX_RESERVED
     );
     Err(Failure::new(Cause::Settings, message))
 }

@@ -160,8 +160,8 @@ impl Verifier {
     }
 
     /// Lets tokens that the application's keys have signed do no more than this, whatever they claim.
-    pub fn limit_application(&mut self, most: Rights) {
-        self.applications = most;
+    pub fn limit_application(&mut self, max: Rights) {
+        self.applications = max;
     }
 
     /// Accepts the tokens of a node's own key.
@@ -387,7 +387,7 @@ impl Verifier {
         claims: Claims,
         key: &VerifyingKey,
     ) -> Result<VerifiedToken, AuthError> {
-        let most = match key.holder {
+        let max = match key.holder {
             Holder::Cluster => Rights::Admin,
             Holder::Application => self.applications,
             Holder::Provider => self.providers.max_rights(header, &claims)?,
@@ -395,7 +395,7 @@ impl Verifier {
         if claims.aud.as_ref().is_some_and(|audience| !audience.includes(&self.audiences)) {
             return Err(AuthError::Claim("aud"));
         }
-        let rights = claims.rights().min(most);
+        let rights = claims.rights().min(max);
         Ok(VerifiedToken { rights, claims, key: key.hash, holder: key.holder })
     }
 }

@@ -38,7 +38,7 @@ impl From<&NodeConfig> for DiskLimits {
 
 impl DiskLimits {
     /// The folder's disk usage and limit. It lists all uploaded files, so a running node should use [`Self::measure`].
-    pub fn room(&self) -> DiskSpace {
+    pub fn disk_space(&self) -> DiskSpace {
         self.measure().with_parts(self.parts_bytes()).space()
     }
 
@@ -158,7 +158,9 @@ mod tests {
         fs::create_dir_all(folder.path().join(parts::FOLDER)).unwrap();
         fs::write(folder.path().join(parts::FOLDER).join("part"), vec![7; 100_000]).unwrap();
         let data = folder.path().to_owned();
-        assert!(DiskLimits { data, max_disk: Some(100_000), min_free: Some(0) }.room().is_full());
+        assert!(
+            DiskLimits { data, max_disk: Some(100_000), min_free: Some(0) }.disk_space().is_full()
+        );
     }
 
     #[test]
@@ -173,7 +175,10 @@ mod tests {
         let limits = DiskLimits { data: folder.path().to_owned(), max_disk: None, min_free: None };
         let usage = limits.usage(&store, Path::new("log"));
         assert!((100_000..120_000).contains(&(usage.store + usage.log)), "{usage:?}");
-        assert!(usage.other >= 900_000 && usage.space().used == limits.room().used, "{usage:?}");
+        assert!(
+            usage.other >= 900_000 && usage.space().used == limits.disk_space().used,
+            "{usage:?}"
+        );
     }
 
     #[test]
@@ -181,13 +186,13 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("file"), vec![7; 100_000]).unwrap();
         let limits = |max_disk, min_free| {
-            DiskLimits { data: folder.path().to_owned(), max_disk, min_free }.room()
+            DiskLimits { data: folder.path().to_owned(), max_disk, min_free }.disk_space()
         };
-        let DiskSpace { used, most } = limits(Some(1_000_000), Some(0));
+        let DiskSpace { used, max } = limits(Some(1_000_000), Some(0));
         assert!((100_000..120_000).contains(&used), "{used}");
-        assert_eq!(most, 900_000);
+        assert_eq!(max, 900_000);
         assert!(limits(Some(100_000), Some(0)).is_full());
         assert!(limits(None, Some(u64::MAX)).is_full());
-        assert!(limits(None, Some(0)).most > used);
+        assert!(limits(None, Some(0)).max > used);
     }
 }

@@ -14,7 +14,7 @@ const OWN_FILES: usize = 192;
 
 /// Maximum descriptors reserved for anything but WebSockets: the node's own, its peers', 900 for the engine, and 1,536
 /// for other connections.
-pub const MOST_RESERVED: usize = OWN_FILES + PEER_FILES + 900 + 1_536;
+pub const MAX_RESERVED: usize = OWN_FILES + PEER_FILES + 900 + 1_536;
 
 /// How many connections clients may have on TCP.
 pub fn for_clients() -> usize {

@@ -38,7 +38,7 @@ impl Later {
     /// The chains that may have entries which a store lacks.
     pub(crate) fn beyond(&self, store: &Store) -> impl Iterator<Item = &Saved> {
         let lineage = store.lineage();
-        let is_beyond = move |end: &Option<Mark>| !end.is_some_and(|end| lineage.gave(end));
+        let is_beyond = move |end: &Option<Mark>| !end.is_some_and(|end| lineage.has_issued(end));
         self.chains.iter().take_while(move |(_, end)| is_beyond(end)).map(|(saved, _)| saved)
     }
 

@@ -44,7 +44,9 @@ fn shrink_storage(config: &NodeConfig, kind: EngineKind) -> anyhow::Result<()> {
     let log = log?;
     // The next checkpoint may take as much space as the log.
     let stats = log.stats();
-    if DiskLimits::from(config).room().with_more(stats.disk_bytes).is_full() && stats.segments > 1 {
+    if DiskLimits::from(config).disk_space().with_more(stats.disk_bytes).is_full()
+        && stats.segments > 1
+    {
         recovery::drain_log(&log, &store)?;
     }
     Ok(())

@@ -31,7 +31,7 @@ pub(super) fn cluster_options(
         incarnation: rand::random(),
         log_keep_entries: config.log_keep_entries,
         expire_every: EXPIRE_EVERY,
-        measure_room: Some(Arc::new({
+        measure_disk: Some(Arc::new({
             let limits = DiskLimits::from(config);
             move |store| {
                 // The state's figure saves listing all files.

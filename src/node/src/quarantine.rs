@@ -159,7 +159,7 @@ mod tests {
                 min_free: Some(0),
             };
             free_space(&limits, || 0);
-            assert!(!limits.room().is_scarce(), "{max_mib} MiB");
+            assert!(!limits.disk_space().is_scarce(), "{max_mib} MiB");
             assert_eq!(kept(data), left, "{max_mib} MiB");
         }
     }

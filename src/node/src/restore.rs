@@ -162,8 +162,7 @@ fn build(
     let (last, counts) = checked.load(&store, &config.data)?;
     let (mut commands, carried_over) = later.commands(config, &store)?;
     if source.bucket.is_none() {
-        // `room` is the disk space: `used` bytes of a limit of `most`.
-        check_space(&store, DiskLimits::from(config).room())?;
+        check_space(&store, DiskLimits::from(config).disk_space())?;
     }
     let RestoredFiles { count: mut files, missing: mut missing_files, destination } =
         restore_files(&store, &Parts::open(disk.clone())?, source)?;
@@ -233,7 +232,7 @@ fn begin_history_with(
     initial_commands.extend(pause_outbound(store)?);
     initial_commands.extend(new_backup_identity(store)?);
     // The key folder says which authority is trusted: it may be from another time than the backup.
-    initial_commands.push(Command::Note { about: authority_setting(), value: None });
+    initial_commands.push(Command::SetMetadata { about: authority_setting(), value: None });
     recovery::restored(node_id, member, (log, store), initial_commands)?;
     Ok(())
 }
@@ -241,15 +240,14 @@ fn begin_history_with(
 /// How every history that goes back begins, after `roost restore` and `roost recover` alike.
 pub(crate) fn first_commands() -> Vec<Command> {
     vec![
-        // `Rules` activates a state machine version.
-        Command::Rules { version: version::NEWEST },
-        // `Life` begins a new epoch, so this history differs from every other one that continues the same state.
-        Command::Life { id: rand::random() },
+        Command::Activate { version: version::NEWEST },
+        // A new epoch, so this history differs from every other one that continues the same state.
+        Command::BeginEpoch { id: rand::random() },
         Command::Restored(rand::random_range(MIN_SKIPPED_IDS..=MAX_SKIPPED_IDS)),
-        // A `Note` command sets or removes the metadata record with the key `about`. A signed URL may have been revoked
+        // A signed URL may have been revoked
         // in the lost part of the history.
-        Command::Note { about: url_key_setting(), value: None },
-        Command::Note { about: FileSource::about_node(), value: None },
+        Command::SetMetadata { about: url_key_setting(), value: None },
+        Command::SetMetadata { about: FileSource::about_node(), value: None },
     ]
 }
 
@@ -261,9 +259,12 @@ fn new_backup_identity(store: &Store) -> anyhow::Result<Vec<Command>> {
     let Some(cluster) = old.cluster(&store.lineage()) else { return Ok(Vec::new()) };
     let new = Record { cluster: Some(descendant(&cluster)), key: old.key, ..Record::default() };
     Ok(vec![
-        Command::Note { about: Record::about(), value: Some(serde_json::to_vec(&new)?.into()) },
-        Command::Note { about: Outcome::about(), value: None },
-        Command::Note { about: Outcome::about_part(), value: None },
+        Command::SetMetadata {
+            about: Record::about(),
+            value: Some(serde_json::to_vec(&new)?.into()),
+        },
+        Command::SetMetadata { about: Outcome::about(), value: None },
+        Command::SetMetadata { about: Outcome::about_part(), value: None },
     ])
 }
 
@@ -286,7 +287,7 @@ fn pause_outbound(store: &Store) -> anyhow::Result<Vec<Command>> {
     {
         let paused = Schedule { paused: Some(PAUSED_BY_RESTORE.to_owned()), ..schedule };
         let value = Some(serde_json::to_vec(&paused)?.into());
-        commands.push(Command::Note { about: schedule_key(), value });
+        commands.push(Command::SetMetadata { about: schedule_key(), value });
     }
     Ok(commands)
 }

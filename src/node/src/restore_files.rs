@@ -70,7 +70,7 @@ pub(crate) fn check_space(store: &Store, mut space: DiskSpace) -> anyhow::Result
         moved == 0 || !space.is_scarce(),
         "with the {moved} bytes of files that were in a bucket, this node would use {} of {} bytes, which is over 80 %; add --files-to s3://BUCKET/PREFIX, or provide more disk space",
         space.used,
-        space.most
+        space.max
     );
     Ok(())
 }

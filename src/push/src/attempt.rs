@@ -55,11 +55,10 @@ async fn remove_token(
     }
     let command = match invalid_at_ms {
         Some(at_ms) => Command::ExpirePushToken { user, device, at_ms },
-        // A `Note` command sets or removes the metadata record with the key `about`.
-        None => Command::Note { about: key.clone(), value: None },
+        None => Command::SetMetadata { about: key.clone(), value: None },
     };
     match service
-        .propose(command.only_if(Condition::Note { about: key, value }), service.deadline())
+        .propose(command.only_if(Condition::Metadata { about: key, value }), service.deadline())
         .await
     {
         Ok(_) => Ok(true),

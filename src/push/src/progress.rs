@@ -4,7 +4,7 @@
 //! everything sent since, up to an hour's worth if one device fails. So a metadata record has the read position and the
 //! few unfinished notifications. If they do not fit, it records an earlier read position.
 
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::model::UserId;
 use serde::{Deserialize, Serialize};
 
@@ -50,11 +50,11 @@ impl Progress {
         let (mut progress, mut bytes) =
             (Self { small, large, unfinished: Vec::new() }, POSITIONS_BYTES * 2);
         for (position, user, is_large) in jobs {
-            if bytes <= MAX_NOTE_BYTES {
+            if bytes <= MAX_METADATA_BYTES {
                 bytes += serde_json::json!([position.seq, user]).to_string().len() + 1;
             }
             let lane = if is_large { &mut progress.large } else { &mut progress.small };
-            if bytes <= MAX_NOTE_BYTES {
+            if bytes <= MAX_METADATA_BYTES {
                 progress.unfinished.push((position.seq, user.clone()));
             } else if *position < *lane {
                 *lane = position.clone();
@@ -103,7 +103,7 @@ mod tests {
                 &queue,
                 &Grace::default(),
             );
-            assert!(serde_json::to_vec(&progress).unwrap().len() <= MAX_NOTE_BYTES);
+            assert!(serde_json::to_vec(&progress).unwrap().len() <= MAX_METADATA_BYTES);
             assert_eq!(progress.position(), if count == 0 { 799 } else { 9 });
             assert_eq!(progress.small.seq == 900, count < 3_000);
             for ((user, _), job) in queue.jobs() {

@@ -4,7 +4,7 @@
 
 use roost_api::push::{NewSender, SenderKind};
 use roost_protocol::ErrorBody;
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::{Host, Url};
@@ -74,7 +74,7 @@ impl Settings {
     ) -> Result<Self, ErrorBody> {
         refuse_foreign_fields(request)?;
         check_text("text", request.text.as_deref(), MAX_PUSH_TEXT_BYTES)?;
-        check_text("key", request.key.as_deref(), MAX_NOTE_BYTES)?;
+        check_text("key", request.key.as_deref(), MAX_METADATA_BYTES)?;
         let url = request
             .url
             .as_deref()
@@ -100,7 +100,7 @@ impl Settings {
         check_bytes(
             largest_field,
             crate::needs::settings::change::encode(&settings)?.len(),
-            MAX_NOTE_BYTES,
+            MAX_METADATA_BYTES,
         )?;
         Ok(settings)
     }
@@ -253,7 +253,7 @@ impl Fcm {
             }
             account => account.clone(),
         };
-        check_bytes("service_account", account.to_string().len(), MAX_NOTE_BYTES)?;
+        check_bytes("service_account", account.to_string().len(), MAX_METADATA_BYTES)?;
         if account["type"] != "service_account" {
             return Err(invalid_field(
                 "service_account",

@@ -297,7 +297,7 @@ async fn prune(
     let lineage = service.cluster().store().lineage();
     let expired = catalog.expired(
         cluster,
-        |mark| lineage.gave(mark),
+        |mark| lineage.has_issued(mark),
         usize::try_from(current.keep)? + incomplete,
     );
     // A node was killed while it copied these.

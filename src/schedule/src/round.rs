@@ -66,7 +66,7 @@ impl<'a> Round<'a> {
         let lineage = service.cluster().store().lineage();
         let mut cluster = record.cluster(&lineage).context("the cluster has no id yet")?;
         let is_foreign =
-            |file: &Name| file.origin.as_ref().is_some_and(|it| !lineage.gave(it.mark));
+            |file: &Name| file.origin.as_ref().is_some_and(|it| !lineage.has_issued(it.mark));
         if catalog.newest(&cluster).is_some_and(|chain| chain.files().any(is_foreign)) {
             let new = descendant(&cluster);
             tracing::warn!(

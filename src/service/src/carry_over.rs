@@ -75,7 +75,7 @@ impl Comparison<'_, '_, '_> {
         let about = devices::logout_key_setting();
         let (own, value) = (self.own.metadata(&about)?, self.later.metadata(&about)?);
         if own.is_some() && own != value {
-            self.ended.commands.push(Command::Note { about, value });
+            self.ended.commands.push(Command::SetMetadata { about, value });
         }
         Ok(())
     }
@@ -181,7 +181,7 @@ impl Comparison<'_, '_, '_> {
                     || self.later.is_push_token_taken(user, &device, &token)?
                         && !self.own.is_push_token_taken(user, &device, &token)?)
             {
-                self.ended.commands.push(Command::Note { about, value: None });
+                self.ended.commands.push(Command::SetMetadata { about, value: None });
             }
         }
         Ok(())
@@ -242,7 +242,7 @@ impl Comparison<'_, '_, '_> {
                 actor: Actor::Admin,
                 conversation: id.clone(),
                 user: user.clone(),
-                wanted: MuteOrBan::Banned { on: true },
+                payload: MuteOrBan::Banned { on: true },
             });
         }
         Ok(())

@@ -65,7 +65,7 @@ pub(crate) fn user_ids(texts: &[CompactString]) -> Result<Vec<model::UserId>, Er
 pub(crate) fn encode_resume_token(mark: Mark) -> CompactString {
     let mut bytes = [0; 16];
     // In a `Mark`, `life` is the epoch and `at` the log position.
-    bytes[..8].copy_from_slice(&mark.life.to_be_bytes());
+    bytes[..8].copy_from_slice(&mark.epoch.to_be_bytes());
     bytes[8..].copy_from_slice(&mark.at.to_be_bytes());
     let mut text = [0; 22];
     URL_SAFE_NO_PAD.encode_slice(bytes, &mut text).expect("16 bytes make 22 characters");
@@ -76,7 +76,7 @@ pub(crate) fn encode_resume_token(mark: Mark) -> CompactString {
 pub(crate) fn decode_resume_token(text: &str) -> Option<Mark> {
     let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
     let (epoch, at) = bytes.split_first_chunk()?;
-    Some(Mark { life: u64::from_be_bytes(*epoch), at: u64::from_be_bytes(at.try_into().ok()?) })
+    Some(Mark { epoch: u64::from_be_bytes(*epoch), at: u64::from_be_bytes(at.try_into().ok()?) })
 }
 
 #[cfg(test)]
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn a_mark_is_a_short_text_and_any_other_text_is_none() {
-        for mark in [Mark { life: 0, at: 0 }, Mark { life: u64::MAX, at: 7 }] {
+        for mark in [Mark { epoch: 0, at: 0 }, Mark { epoch: u64::MAX, at: 7 }] {
             let text = encode_resume_token(mark);
             assert_eq!((text.len(), decode_resume_token(&text)), (22, Some(mark)));
             for invalid in [&text[1..], &format!("{text}A"), &text.replace('A', "\u{e9}"), "", "7"]

@@ -51,7 +51,7 @@ pub fn submit_error(why: &SubmitError) -> ErrorBody {
         SubmitError::Overloaded => {
             error(ErrorCode::Overloaded, why.to_string()).after_ms(OVERLOADED_RETRY_MS)
         }
-        SubmitError::NoRoom(_) => {
+        SubmitError::NoDiskSpace(_) => {
             error(ErrorCode::Overloaded, why.to_string()).after_ms(DISK_FULL_RETRY_MS)
         }
         SubmitError::RateLimited => {
@@ -121,7 +121,7 @@ mod tests {
             SubmitError::DeadlineExceeded,
             SubmitError::Overloaded,
             SubmitError::RateLimited,
-            SubmitError::NoRoom(1),
+            SubmitError::NoDiskSpace(1),
             SubmitError::Stopped,
         ] {
             assert!(submit_error(&why).retry, "{why}");

@@ -80,7 +80,7 @@ impl Write for Mute {
             actor: by.actor(),
             conversation: conversation_id(&self.conversation)?,
             user: user_id(&self.user)?,
-            wanted: MuteOrBan::Muted { until_ms },
+            payload: MuteOrBan::Muted { until_ms },
         })
     }
 }
@@ -91,7 +91,7 @@ impl Write for Ban {
             actor: by.actor(),
             conversation: conversation_id(&self.conversation)?,
             user: user_id(&self.user)?,
-            wanted: MuteOrBan::Banned { on: self.on },
+            payload: MuteOrBan::Banned { on: self.on },
         })
     }
 }

@@ -464,8 +464,7 @@ impl Metrics {
         self.clock_wrong.set(u64::from(is_behind || status.time.clock == ClockTrust::Contradicted));
         self.settled_ms.set(status.time.settled_ms);
         self.alarm.set(u64::from(status.alarm.is_some()));
-        // `room` is the disk space: `used` bytes of a limit of `most`.
-        self.data_limit.set(status.room.map_or(0, |space| space.most));
+        self.data_limit.set(status.disk_space.map_or(0, |space| space.max));
         self.eviction_blocked.set(u64::from(status.eviction_blocked.is_some()));
         self.jobs.refresh(cluster);
         let behind = |ahead: Option<u64>, at| ahead.unwrap_or(0).saturating_sub(at);

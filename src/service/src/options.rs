@@ -96,7 +96,7 @@ pub struct EdgeOptions {
     /// Time for a client to take any of the bytes that wait for it, or a whole HTTP response.
     pub write_timeout: Duration,
     /// Queue poll interval in the absence of wake-ups.
-    pub look_interval: Duration,
+    pub poll_interval: Duration,
     /// Time for a closing frame to arrive.
     pub linger: Duration,
     /// How the search index is maintained.
@@ -143,7 +143,7 @@ impl EdgeOptions {
             // Longer than proxies keep theirs, so that it is never the node that closes one in use.
             http_idle_timeout: Duration::from_secs(120),
             write_timeout: Duration::from_secs(20),
-            look_interval: Duration::from_secs(15),
+            poll_interval: Duration::from_secs(15),
             linger: Duration::from_secs(2),
             search: roost_search::Options::default(),
         }
@@ -216,7 +216,7 @@ mod tests {
         };
         let edge = with(200_000);
         assert_eq!((edge.max_sessions, edge.max_quic_sessions), (200_000, 200_000));
-        let promised = files.saturating_sub(open_files::MOST_RESERVED).min(200_000);
+        let promised = files.saturating_sub(open_files::MAX_RESERVED).min(200_000);
         assert!((promised..files).contains(&edge.max_websockets));
         assert_eq!(with(5).max_websockets, 5);
     }

@@ -20,7 +20,7 @@ impl Write for SetRelation {
         Ok(Command::Relate {
             user: by.user.clone(),
             other: user_id(&self.user)?,
-            wanted: RelationUpdate { contact, text, remark, blocks: blocked },
+            payload: RelationUpdate { contact, text, remark, blocks: blocked },
         })
     }
 }

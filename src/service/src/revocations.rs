@@ -218,7 +218,7 @@ fn revocation(at_ms: u64) -> Revocation {
 
 #[cfg(test)]
 mod tests {
-    use roost_storage::limits::MAX_NOTE_BYTES;
+    use roost_storage::limits::MAX_METADATA_BYTES;
 
     use super::*;
 
@@ -229,7 +229,9 @@ mod tests {
         let mut all = Revocations { user_tokens_ms: Some(NOW_MS - 1), ..Revocations::default() };
         (0..MAX_REVOKED_NAMES).for_each(|name| all.add(&name.to_string(), NOW_MS).unwrap());
         all.add(COMMAND_LINE, NOW_MS).unwrap();
-        assert!(serde_json::to_vec(&all).unwrap().len() + 2 * MAX_REVOKED_NAMES <= MAX_NOTE_BYTES);
+        assert!(
+            serde_json::to_vec(&all).unwrap().len() + 2 * MAX_REVOKED_NAMES <= MAX_METADATA_BYTES
+        );
         assert_eq!(all.add("new", NOW_MS + KEPT_MS - 1).unwrap_err().code, ErrorCode::TooLarge);
         all.add("1", NOW_MS + 1).unwrap();
         let after_user_tokens = Revocations { user_tokens_ms: Some(NOW_MS), ..all.clone() };

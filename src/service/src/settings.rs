@@ -75,6 +75,5 @@ pub fn metadata_command<T: Serialize>(
 ) -> Result<Command, ErrorBody> {
     let value = value.map(serde_json::to_vec).transpose();
     let value = value.map_err(|why| bad_request(why.to_string()))?.map(Bytes::from);
-    // A `Note` command sets or removes the metadata record with the key `about`.
-    Ok(Command::Note { about, value })
+    Ok(Command::SetMetadata { about, value })
 }

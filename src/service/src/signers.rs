@@ -9,7 +9,7 @@ use roost_config::auth::SigningKey;
 use roost_config::keys;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::model::SettingId;
 use roost_storage::store::{MetadataKey, Store};
 use roost_storage::{Fault, Gather as _};
@@ -82,7 +82,7 @@ impl Signers {
         let bytes = |kid: &str, value: &str| kid.len() + value.len() + r#""":"","#.len();
         let fits = |page: &Page| {
             let used: usize = page.iter().map(|(kid, value)| bytes(kid, value)).sum();
-            used + bytes(kid, &value) + SPARE_BYTES <= MAX_NOTE_BYTES
+            used + bytes(kid, &value) + SPARE_BYTES <= MAX_METADATA_BYTES
         };
         let index = self.0.iter().position(fits).unwrap_or(self.0.len());
         if index == PAGES {
@@ -327,7 +327,7 @@ mod tests {
             (1..).take_while(|node| all.publish(&kid(*node), &x, *node).is_ok()).count();
         assert!(published > 500, "{published}");
         assert_eq!(all.keys().len(), published);
-        assert!(all.0.iter().all(|page| encode(page).unwrap().len() <= MAX_NOTE_BYTES));
+        assert!(all.0.iter().all(|page| encode(page).unwrap().len() <= MAX_METADATA_BYTES));
         // Retired keys free their slots, and stay retired.
         (1..=4).for_each(|node| all.retire(&kid(node)).unwrap());
         all.publish(&kid(9_999), &x, 9_999).unwrap();

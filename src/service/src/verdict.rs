@@ -80,7 +80,7 @@ impl Service {
     }
 
     fn conclude(&self, status: &NodeStatus, evidence: Evidence) -> Verdict {
-        let space = status.room.map(|space| DiskSpace { used: space.used, most: space.most });
+        let space = status.disk_space.map(|space| DiskSpace { used: space.used, max: space.max });
         let verdict = judge(&[Report {
             node: Some(status.node),
             status: Some(status),

@@ -5,7 +5,7 @@ use roost_cluster::SubmitError;
 use roost_config::auth::{Issuer, KeyHash, Provenance, SignInMethod};
 use roost_protocol::ErrorBody;
 use roost_storage::command::{Command, Rejection};
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::users::SignInChange;
 use serde::{Deserialize, Serialize};
@@ -104,7 +104,7 @@ pub(super) async fn change<R>(
         record.invitations.retain(|it| it.expires_at_ms > now_ms);
         let output = change(&mut record)?;
         // Invitations that depend on many keys are long.
-        while record.invitations.len() > 1 && encode(&record)?.len() > MAX_NOTE_BYTES {
+        while record.invitations.len() > 1 && encode(&record)?.len() > MAX_METADATA_BYTES {
             record.invitations.remove(0);
         }
         let new = (record != Record::default()).then(|| encode(&record)).transpose()?;
@@ -150,6 +150,6 @@ mod tests {
             provider_name: hash,
             is_released: false,
         };
-        assert!(encode(&record).unwrap().len() <= MAX_NOTE_BYTES);
+        assert!(encode(&record).unwrap().len() <= MAX_METADATA_BYTES);
     }
 }

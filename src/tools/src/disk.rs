@@ -46,21 +46,22 @@ impl Disk {
             return self.count(&request).await;
         }
         let api = self.target.api()?;
-        if let DiskChange { when_full: Some(WhenFull::LetGo), min_age_ms: Some(1..) } = request {
+        if let DiskChange { when_full: Some(WhenFull::Evict), min_age_ms: Some(1..) } = request {
             // An older node refuses this. Given both, it would ignore the minimum age and evict.
             let age = DiskChange { when_full: None, ..request };
             api.submit::<DiskSettings>(Method::PUT, DISK_PATH, &age).await?;
         }
-        let DiskSettings { when_full, kept_from_ms, min_age_ms } = match self.changes.is_empty() {
+        let DiskSettings { when_full, retained_from_ms, min_age_ms } = match self.changes.is_empty()
+        {
             true => api.fetch(Method::GET, DISK_PATH).await?,
             false => api.submit(Method::PUT, DISK_PATH, &request).await?,
         };
-        say!("when-full={}", if when_full == WhenFull::LetGo { "let-go" } else { "refuse" });
+        say!("when-full={}", if when_full == WhenFull::Evict { "let-go" } else { "refuse" });
         if let Some(min_age_ms) = min_age_ms {
             say!("min-age={}", queue::time(min_age_ms));
         }
-        if let Some(kept_from_ms) = kept_from_ms {
-            say!("data sent before {} was evicted", time(kept_from_ms));
+        if let Some(retained_from_ms) = retained_from_ms {
+            say!("data sent before {} was evicted", time(retained_from_ms));
         }
         Ok(())
     }
@@ -109,7 +110,7 @@ fn apply(request: &mut DiskChange, change: &str) -> anyhow::Result<()> {
     let (name, value) = change.split_once('=').unwrap_or((change, ""));
     let plain = |word: &str| word.trim().to_lowercase().replace(['_', ' '], "-");
     match (plain(name).trim_matches('-'), plain(value).trim_matches('-')) {
-        ("when-full", "let-go" | "evict") => request.when_full = Some(WhenFull::LetGo),
+        ("when-full", "let-go" | "evict") => request.when_full = Some(WhenFull::Evict),
         ("when-full", "refuse") => request.when_full = Some(WhenFull::Refuse),
         ("min-age", "none") => request.min_age_ms = Some(0),
         ("min-age", _) => {
@@ -136,7 +137,7 @@ mod tests {
     #[test]
     fn a_change_is_read_as_people_type_it() {
         for typed in ["when-full=evict", "When_Full = Let_Go", " when-full=let go "] {
-            assert_eq!(parse(typed).unwrap().when_full, Some(WhenFull::LetGo), "{typed}");
+            assert_eq!(parse(typed).unwrap().when_full, Some(WhenFull::Evict), "{typed}");
         }
         assert_eq!(parse("when-full=refuse").unwrap().when_full, Some(WhenFull::Refuse));
         assert_eq!(parse("Min_Age = 2H").unwrap().min_age_ms, Some(7_200_000));

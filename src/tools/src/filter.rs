@@ -130,9 +130,10 @@ async fn show(target: &Target, as_json: bool) -> anyhow::Result<()> {
         // With exactly the fields that the node sent, whatever its release.
         return pretty_json(&api.fetch::<Value>(Method::GET, FILTER_PATH).await?);
     }
-    let FilterStatus { url, last_error, resting, .. } = api.fetch(Method::GET, FILTER_PATH).await?;
+    let FilterStatus { url, last_error, is_circuit_open, .. } =
+        api.fetch(Method::GET, FILTER_PATH).await?;
     let state = match last_error.as_deref().map(name) {
-        Some(why) if resting => format!("failing, circuit breaker open: {why}"),
+        Some(why) if is_circuit_open => format!("failing, circuit breaker open: {why}"),
         Some(why) => format!("the last request failed: {why}"),
         None => "answers".to_owned(),
     };

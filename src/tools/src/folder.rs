@@ -94,14 +94,15 @@ impl Description {
 
 /// The newest state machine version of the build that last ran in a node's folder; 0 for 0.1.5 and older, and `None` if
 /// none has.
-pub(crate) fn last_known_rules(folder: &Path) -> Option<u32> {
+pub(crate) fn last_supported_version(folder: &Path) -> Option<u32> {
     #[derive(Deserialize)]
     struct Build {
         #[serde(default)]
-        knows_rules: u32,
+        #[serde(rename = "knows_rules")]
+        supported_version: u32,
     }
     let text = roost_config::read_text(&folder.join(NODE_FILE)).ok()?;
-    roost_config::parse_toml::<Build>(&text).ok().map(|build| build.knows_rules)
+    roost_config::parse_toml::<Build>(&text).ok().map(|build| build.supported_version)
 }
 
 /// Refuses a folder that `roost dev` made, for `roost serve`.

@@ -29,9 +29,11 @@ struct Printed {
     #[serde(skip_serializing_if = "Option::is_none")]
     build: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    rules: Option<u32>,
+    #[serde(rename = "rules")]
+    active_version: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    knows_rules: Option<u32>,
+    #[serde(rename = "knows_rules")]
+    supported_version: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ready: Option<bool>,
     leader: Option<u64>,
@@ -49,7 +51,8 @@ struct Printed {
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<TimeStatus>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    room: Option<DiskUsage>,
+    #[serde(rename = "room")]
+    disk_space: Option<DiskUsage>,
     #[serde(skip_serializing_if = "Option::is_none")]
     eviction_blocked: Option<EvictionBlocked>,
     #[serde(skip_serializing_if = "Option::is_none")]

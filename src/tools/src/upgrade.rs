@@ -45,8 +45,10 @@ impl Upgrade {
         let mut answers = target.survey().await?;
         table(&answers).iter().for_each(|line| say!("{line}"));
         changes::show_for_cluster(&answers, &target).await;
-        if let Some(active) =
-            statuses(&answers).filter_map(|it| it.rules).max().filter(|it| *it < version::FLOOR)
+        if let Some(active) = statuses(&answers)
+            .filter_map(|it| it.active_version)
+            .max()
+            .filter(|it| *it < version::FLOOR)
         {
             let message = format!(
                 "a rolling upgrade needs state machine version {}, which 0.1.5 activates, and this cluster has {active}: stop all \
@@ -86,9 +88,8 @@ fn table(answers: &[Answer]) -> Vec<String> {
     for answer in answers {
         let status = answer.status.as_ref();
         let of = |text: Option<&String>| text.map_or_else(unknown, |text| name(text).into_owned());
-        // `knows_rules` is the newest supported state machine version, and `rules` the active one.
         let supported =
-            status.map(|status| status.knows_rules.unwrap_or(version::INITIAL).to_string());
+            status.map(|status| status.supported_version.unwrap_or(version::INITIAL).to_string());
         rows.push([
             answer.node().map_or_else(unknown, |node| node.to_string()),
             name(&answer.address).into_owned(),
@@ -123,10 +124,12 @@ fn release(status: &NodeStatus) -> Vec<u32> {
 
 /// The next upgrade steps, if nothing blocks them.
 fn advice(answers: &[Answer]) -> Vec<String> {
-    let supported = |status: &NodeStatus| status.knows_rules.unwrap_or(version::INITIAL);
+    let supported = |status: &NodeStatus| status.supported_version.unwrap_or(version::INITIAL);
     let newest = statuses(answers).map(supported).max().unwrap_or(version::INITIAL);
-    let active_version =
-        statuses(answers).filter_map(|status| status.rules).max().unwrap_or(version::INITIAL);
+    let active_version = statuses(answers)
+        .filter_map(|status| status.active_version)
+        .max()
+        .unwrap_or(version::INITIAL);
     let voters =
         statuses(answers).map(|status| status.nodes.values().filter(|node| node.voter).count());
     let mut lines = match voters.max().unwrap_or(0) {
@@ -169,7 +172,7 @@ mod tests {
         let mut response = answer(MEMBERS[id as usize - 1], id, MEMBERS);
         let status = response.status.as_mut().unwrap();
         status.role = if id == 1 { "leader" } else { "follower" }.to_owned();
-        (status.knows_rules, status.applied) = (knows, Some(applied));
+        (status.supported_version, status.applied) = (knows, Some(applied));
         response
     }
 

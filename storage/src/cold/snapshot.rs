@@ -126,7 +126,7 @@ impl Cold {
     pub(crate) fn read(&self, stream: &mut Stream, size: usize) -> Result<Vec<u8>, Fault> {
         self.check_running()?;
         if let Some(bytes) = stream.written_since(self.written.load(Ordering::Relaxed)) {
-            self.look_for_room(bytes)?;
+            self.poll_disk_space(bytes)?;
         }
         self.stop_on_fault(|| stream.next(size))
     }
@@ -153,7 +153,7 @@ impl Cold {
         let path = self.path(&format!("{EXPORT_PREFIX}{:032x}.snap", xxh3_128(&meta)));
         if work.lacked_room {
             // Else each attempt would fill the disk for all others.
-            self.look_for_room(self.stop_on_fault(|| self.engine.disk_bytes())?)?;
+            self.poll_disk_space(self.stop_on_fault(|| self.engine.disk_bytes())?)?;
         }
         let written = self.unless_full(&path, || self.write_export(&path, &meta, u64::MAX));
         work.lacked_room = written.is_err();
@@ -197,7 +197,7 @@ impl Cold {
         // The engine gets all of it once more, in the place of what it has.
         let fits = checked.and_then(|(meta, len)| {
             let has = self.stop_on_fault(|| self.engine.disk_bytes())?;
-            self.look_for_room(len.saturating_sub(has)).map(|()| meta)
+            self.poll_disk_space(len.saturating_sub(has)).map(|()| meta)
         });
         if fits.is_err() && self.check_running().is_ok() {
             self.discard_received(path)?;
@@ -214,7 +214,7 @@ impl Cold {
     ///
     /// # Errors
     /// [`Fault::Io`] where it has not, and the tier goes on. After any other [`Fault`] it stops.
-    pub(crate) fn look_for_room(&self, bytes: u64) -> Result<(), Fault> {
+    pub(crate) fn poll_disk_space(&self, bytes: u64) -> Result<(), Fault> {
         if bytes == 0 {
             return Ok(());
         }

@@ -32,7 +32,7 @@ pub struct Forwarded {
 
 impl Forwarded {
     /// The state machine version that introduced this header.
-    pub const RULES: u32 = version::FORWARDED_BATCHES;
+    pub const VERSION: u32 = version::FORWARDED_BATCHES;
 
     /// The commands at these positions of a batch.
     pub fn new(origin: u64, batch: u64, positions: std::ops::Range<usize>) -> Self {

@@ -12,7 +12,7 @@ use super::parts::maybe_copied;
 use crate::model::{ConversationId, DeviceId, UserId, WebhookId};
 use crate::store::MetadataKey;
 use crate::version;
-use crate::webhooks::{FeedKept, WebhookSettings};
+use crate::webhooks::{FeedLimits, WebhookSettings};
 
 /// The precondition of a [`Command::If`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub enum Condition {
     /// state machine version 21, also nobody was signed out or suspended, and no name was reused.
     Settings(u64),
     /// A metadata record has exactly this value.
-    Note {
+    Metadata {
         /// The record's key.
         about: MetadataKey,
         /// Its value; `None` if there is no such record.
@@ -36,7 +36,7 @@ pub enum Condition {
         settings: Option<Box<WebhookSettings>>,
     },
     /// The feed has exactly these bounds; `None` if there is no feed.
-    Feed(Option<FeedKept>),
+    Feed(Option<FeedLimits>),
     /// The facts on which a policy allowed a user's command still hold. Since version 7.
     Grounds {
         /// The user who issued the command.
@@ -50,7 +50,7 @@ impl Condition {
     /// The state machine version that this value needs.
     pub(crate) fn version(&self) -> u32 {
         match self {
-            Self::Settings(..) | Self::Note { .. } | Self::Webhook { .. } | Self::Feed(..) => {
+            Self::Settings(..) | Self::Metadata { .. } | Self::Webhook { .. } | Self::Feed(..) => {
                 version::CONDITIONS
             }
             Self::Grounds { grounds, .. } => {
@@ -183,7 +183,7 @@ impl Command {
             | Self::PostKeepingUnread { .. }
             | Self::React { .. }
             | Self::Leave { .. }
-            | Self::Wish { .. } => Self::ByBackend(Privileged(Box::new(self))),
+            | Self::SetPreferences { .. } => Self::ByBackend(Privileged(Box::new(self))),
             other => other,
         }
     }

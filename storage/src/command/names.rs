@@ -26,6 +26,6 @@ pub(crate) use crate::store::dedup::{revision_fingerprint, send_fingerprint};
 pub(crate) use crate::store::tx::{Refusal, Tx};
 pub(crate) use crate::store::{MetadataKey, garbage, metadata};
 pub(crate) use crate::users::{self, AccessChange, Trace, access, admin_access};
-pub(crate) use crate::webhooks::{FeedKept, WebhookSettings, feed};
+pub(crate) use crate::webhooks::{FeedLimits, WebhookSettings, feed};
 pub(crate) use crate::wechat::{self, Linking};
 pub(crate) use crate::{presence, profiles, reactions, settings, streams, version};

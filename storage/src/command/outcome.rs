@@ -52,7 +52,7 @@ pub enum Reply {
         /// The newest message that the user has read.
         seq: u64,
     },
-    /// To internal commands from `Command::Rules` on, to `Command::Note`, and to metadata changes of users, members and
+    /// To internal commands from `Command::Activate` on, to `Command::SetMetadata`, and to metadata changes of users, members and
     /// conversations.
     Done,
     /// To `Command::DeliverFull`: the reasons why some bot replies could not be sent.

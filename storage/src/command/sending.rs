@@ -24,9 +24,9 @@ impl Command {
             Self::Send { sender, target, client_id, ttl_ms, .. } => {
                 (sender, target, client_id, ttl_ms, None)
             }
-            Self::Post { user, client_id, wanted, .. }
-            | Self::PostKeepingUnread { user, client_id, wanted, .. } => {
-                let PostRequest::Message { target, ttl_ms, extras, .. } = wanted else {
+            Self::Post { user, client_id, payload, .. }
+            | Self::PostKeepingUnread { user, client_id, payload, .. } => {
+                let PostRequest::Message { target, ttl_ms, extras, .. } = payload else {
                     return None;
                 };
                 (user, target, client_id, ttl_ms, Some(extras))

@@ -2,8 +2,6 @@
 //!
 //! A row's number and the order of its fields are the log's format. The missing numbers are [`Retired`], and a new command takes
 //! the next one after the last row. Only the nodes propose internal commands.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use bytes::Bytes;
 use compact_str::CompactString;
@@ -91,7 +89,7 @@ commands! {
         apply: expiry::expire(tx, &conversation, first, last),
     }
     /// Internal: activates a state machine [version] for all later entries.
-    12 Rules { version: u32 } => {
+    12 Activate { version: u32 } => {
         version: INITIAL, reach: Users(0), adds: false,
         apply: apply::activate(tx, version),
     }
@@ -102,7 +100,7 @@ commands! {
         apply: Ok(tx.ledger.state.apply_clock_report(tx.ledger.batch_times.at_ms, shared, ran_ms)?),
     }
     /// Internal: begins an epoch, with a random ID, when a process leads for the first time.
-    14 Life { id: u64 } => {
+    14 BeginEpoch { id: u64 } => {
         version: INITIAL, reach: Users(0), adds: false,
         apply: apply::begin_epoch(tx, id),
     }
@@ -112,9 +110,9 @@ commands! {
         apply: Ok(tx.ledger.state.retire_node(node)?),
     }
     /// Starts the event feed or changes its limits; `None` ends it.
-    16 Feed { kept: Option<FeedKept> } => {
+    16 Feed { retention_limits: Option<FeedLimits> } => {
         version: WEBHOOKS, reach: Users(0), adds: false,
-        apply: feed::set_retention(tx, kept),
+        apply: feed::set_retention(tx, retention_limits),
     }
     /// Creates or changes a webhook. It continues `after` an event: by default where it is, or with new events.
     17 SetWebhook { id: WebhookId, settings: WebhookSettings, after: Option<u64> } => {
@@ -127,16 +125,16 @@ commands! {
         apply: feed::remove_webhook(tx, id),
     }
     /// Sets or removes a metadata record.
-    20 Note { about: MetadataKey, #[serde(deserialize_with = "maybe_copied")] value: Option<Bytes> } => {
+    20 SetMetadata { about: MetadataKey, #[serde(deserialize_with = "maybe_copied")] value: Option<Bytes> } => {
         version: METADATA, values: about.version(), reach: Users(0), adds: false,
         apply: metadata::set(tx, about, value),
     }
     /// Sends or edits a message, with fields that [`Command::Send`] and [`Command::Revise`] lack. If the request was rewritten
     /// on its way, `asked` is the original's [fingerprint](Command::fingerprint).
-    21 Post { user: UserId, client_id: ClientId, attempt: Attempt, asked: Option<Fingerprint>, wanted: PostRequest } => {
-        version: METADATA, values: wanted.version(), precheck: check_extended(tx, wanted.version()),
-        reach: wanted.reach(), adds: true, fingerprint: Some(asked.unwrap_or_else(|| wanted.fingerprint(user))),
-        apply: send::post(tx, &user, &client_id, attempt, asked, wanted, false),
+    21 Post { user: UserId, client_id: ClientId, attempt: Attempt, asked: Option<Fingerprint>, payload: PostRequest } => {
+        version: METADATA, values: payload.version(), precheck: check_extended(tx, payload.version()),
+        reach: payload.reach(), adds: true, fingerprint: Some(asked.unwrap_or_else(|| payload.fingerprint(user))),
+        apply: send::post(tx, &user, &client_id, attempt, asked, payload, false),
     }
     /// Adds or removes a reaction.
     22 React { user: UserId, conversation: ConversationId, seq: u64, reaction: CompactString, on: bool } => {
@@ -149,14 +147,14 @@ commands! {
         apply: moderation::set_role(tx, &actor, &conversation, &user, role),
     }
     /// Changes a user's relation to another.
-    25 Relate { user: UserId, other: UserId, wanted: RelationUpdate } => {
+    25 Relate { user: UserId, other: UserId, payload: RelationUpdate } => {
         version: METADATA, reach: Users(2), adds: false,
-        apply: relations::update(tx, &user, &other, wanted),
+        apply: relations::update(tx, &user, &other, payload),
     }
     /// Mutes or bans a user, or lifts that.
-    26 Restrain { actor: Actor, conversation: ConversationId, user: UserId, wanted: MuteOrBan } => {
+    26 Restrain { actor: Actor, conversation: ConversationId, user: UserId, payload: MuteOrBan } => {
         version: METADATA, reach: Changes(conversation, 1), adds: false,
-        apply: moderation::mute_or_ban(tx, &actor, &conversation, &user, wanted),
+        apply: moderation::mute_or_ban(tx, &actor, &conversation, &user, payload),
     }
     /// Pins or unpins a message for all members.
     27 Pin { actor: Actor, conversation: ConversationId, seq: u64, on: bool } => {
@@ -164,9 +162,9 @@ commands! {
         apply: conversations::update::pin(tx, &actor, &conversation, seq, on),
     }
     /// Changes a member's preferences for a conversation.
-    28 Wish { user: UserId, conversation: ConversationId, wanted: PreferencesUpdate } => {
+    28 SetPreferences { user: UserId, conversation: ConversationId, payload: PreferencesUpdate } => {
         version: METADATA, reach: Users(receipts::MAX_MEMBERS_TOLD_OF_READS), adds: false,
-        apply: preferences::update(tx, &user, &conversation, wanted),
+        apply: preferences::update(tx, &user, &conversation, payload),
     }
     /// Changes a conversation's retention, also for existing messages.
     30 Retain { actor: Actor, conversation: ConversationId, retention: Retention } => {
@@ -212,7 +210,7 @@ commands! {
         version: FULL_DELETION, reach: DELETION_STEPS, adds: false,
         apply: users::delete::steps(tx, &user, work),
     }
-    /// Turns a member's notifications off, except for mentions, until a [`Command::Wish`] sets them again.
+    /// Turns a member's notifications off, except for mentions, until a [`Command::SetPreferences`] sets them again.
     44 NotifyOfMentions { user: UserId, conversation: ConversationId } => {
         version: NOTIFICATIONS, reach: Users(1), adds: false,
         apply: preferences::notify_of_mentions(tx, &user, &conversation),
@@ -352,10 +350,10 @@ commands! {
         apply: reports::report_message(tx, *report),
     }
     /// [`Command::Post`] that does not mark earlier messages as read. Since version 22, none does.
-    75 PostKeepingUnread { user: UserId, client_id: ClientId, attempt: Attempt, asked: Option<Fingerprint>, wanted: PostRequest } => {
-        version: THREAD_REPLIES, reach: wanted.reach(), adds: true,
-        fingerprint: Some(asked.unwrap_or_else(|| wanted.fingerprint(user))),
-        apply: send::post(tx, &user, &client_id, attempt, asked, wanted, true),
+    75 PostKeepingUnread { user: UserId, client_id: ClientId, attempt: Attempt, asked: Option<Fingerprint>, payload: PostRequest } => {
+        version: THREAD_REPLIES, reach: payload.reach(), adds: true,
+        fingerprint: Some(asked.unwrap_or_else(|| payload.fingerprint(user))),
+        apply: send::post(tx, &user, &client_id, attempt, asked, payload, true),
     }
     /// Takes a step of an import. The feed has no event for it.
     76 Import(import: Box<Import>) => {

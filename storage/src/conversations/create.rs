@@ -1,6 +1,4 @@
 //! Command handlers that create direct conversations, groups and channels.
-//!
-//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use super::delete::delete;
 use super::direct::Direct as _;
@@ -410,7 +408,7 @@ pub(crate) fn insert_conversation(
         tail: 0,
         existence: Existence::Lasting,
         terms,
-        let_go: Released::default(),
+        released: Released::default(),
         new_ttl_ms: None,
     };
     Ok(tx.write(|to| {

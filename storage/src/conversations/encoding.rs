@@ -1,6 +1,4 @@
 //! The stored form of a conversation. New fields are further variants of an enum, so older records keep their bytes.
-//!
-//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Serialize, Serializer};
@@ -34,14 +32,14 @@ enum StoredExistence {
     },
     /// Adds the extent of the messages that retention has deleted. Since version 5.
     WithPurged {
-        let_go: Released,
+        released: Released,
         terms: Terms,
         existence: Existence,
     },
     /// Adds the lifetime of new messages. Since version 22.
     WithNewTtl {
         new_ttl_ms: u64,
-        let_go: Released,
+        released: Released,
         terms: Terms,
         existence: Existence,
     },
@@ -54,7 +52,7 @@ impl From<StoredConversation> for ConversationRecord {
             StoredExistence::WithNewTtl { new_ttl_ms, .. } => Some(new_ttl_ms),
             _ => None,
         };
-        let (existence, terms, let_go) = match end {
+        let (existence, terms, released) = match end {
             StoredExistence::Lasting => (Existence::Lasting, Terms::default(), Released::default()),
             StoredExistence::Deleted => (Existence::Deleted, Terms::default(), Released::default()),
             StoredExistence::Renewed { after } => {
@@ -63,21 +61,21 @@ impl From<StoredConversation> for ConversationRecord {
             StoredExistence::WithPermissions { terms, existence } => {
                 (existence, terms, Released::default())
             }
-            StoredExistence::WithPurged { let_go, terms, existence }
-            | StoredExistence::WithNewTtl { let_go, terms, existence, .. } => {
-                (existence, terms, let_go)
+            StoredExistence::WithPurged { released, terms, existence }
+            | StoredExistence::WithNewTtl { released, terms, existence, .. } => {
+                (existence, terms, released)
             }
         };
-        Self { kind, name, retention, created_at_ms, tail, existence, terms, let_go, new_ttl_ms }
+        Self { kind, name, retention, created_at_ms, tail, existence, terms, released, new_ttl_ms }
     }
 }
 
 impl Serialize for ConversationRecord {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (terms, existence, let_go) = (self.terms, self.existence, self.let_go);
+        let (terms, existence, released) = (self.terms, self.existence, self.released);
         let end = match (terms == Terms::default(), existence) {
-            _ if let_go != Released::default() => {
-                StoredExistence::WithPurged { let_go, terms, existence }
+            _ if released != Released::default() => {
+                StoredExistence::WithPurged { released, terms, existence }
             }
             (true, Existence::Lasting) => StoredExistence::Lasting,
             (true, Existence::Deleted) => StoredExistence::Deleted,
@@ -86,7 +84,7 @@ impl Serialize for ConversationRecord {
         };
         let end = self.new_ttl_ms.map_or(end, |new_ttl_ms| StoredExistence::WithNewTtl {
             new_ttl_ms,
-            let_go,
+            released,
             terms,
             existence,
         });

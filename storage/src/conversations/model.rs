@@ -43,7 +43,7 @@ pub struct ConversationRecord {
     /// Its permissions.
     pub terms: Terms,
     /// The prefix of its history that retention or eviction has purged.
-    pub let_go: Released,
+    pub released: Released,
     /// The lifetime that new messages get, in milliseconds: a user's shorter retention in a direct conversation.
     pub new_ttl_ms: Option<u64>,
 }
@@ -70,7 +70,7 @@ impl ConversationRecord {
 
     /// The highest sequence that was purged, or deleted with the conversation; 0 if none.
     pub fn gone_to(&self) -> u64 {
-        self.deleted_to().max(self.let_go.to)
+        self.deleted_to().max(self.released.to)
     }
 
     /// The highest sequence covered by a deletion of the conversation; 0 if it was never deleted.
@@ -84,12 +84,12 @@ impl ConversationRecord {
 
     /// The oldest stored message. The newest is always stored, since it gives the time of the last activity.
     pub fn head(&self) -> u64 {
-        self.let_go.places + 1
+        self.released.places + 1
     }
 
     /// The expiry policy for its messages.
     pub(crate) fn lifetimes(&self) -> ExpiryPolicy {
-        ExpiryPolicy { retention: self.retention, former: self.let_go.former }
+        ExpiryPolicy { retention: self.retention, former: self.released.former }
     }
 }
 

@@ -44,7 +44,7 @@ pub struct ConversationSummary {
     /// How many of the unread messages mention the user.
     pub mentions: u64,
     /// The user's preferences.
-    pub wishes: Preferences,
+    pub preferences: Preferences,
     /// When the user's mute ends, in milliseconds since the Unix epoch.
     pub muted_until_ms: Option<u64>,
     /// Its details other than the name, such as the picture, custom data and pinned messages.
@@ -173,7 +173,7 @@ impl View<'_> {
             with: direct_peer,
             members,
             mentions: 0,
-            wishes: Preferences::default(),
+            preferences: Preferences::default(),
             muted_until_ms: None,
             card: Card::default(),
         };
@@ -181,7 +181,7 @@ impl View<'_> {
             summary.card = DescriptionLookup::card(self, id)?;
             let preferences = self.preferences(id, user)?;
             let cleared_to = preferences.cleared_to;
-            summary.wishes = preferences;
+            summary.preferences = preferences;
             summary.muted_until_ms = self.shown_mute(id, (user, role), now_ms)?;
             if unread > 0 {
                 summary.mentions = self.mentions_after(user, id, &summary.record, read, now_ms)?;

@@ -1,8 +1,6 @@
 //! Early file removal, on request or for lack of disk space.
 //!
 //! Messages that refer to a removed file are not rewritten. Only their count is kept, until the last is gone.
-//!
-//! Terminology: `goes` means that eviction is enabled.
 
 use super::limits::{FILES_PER_STEP, UNSENT_FILE_MS, UNSENT_GRACE_MS};
 use super::model::{Attachment, FileId, FileRecord, Keeping};
@@ -61,7 +59,7 @@ pub(super) fn is_idle(record: &FileRecord, now_ms: u64) -> bool {
 
 pub(super) fn evict_unsent(tx: &mut Tx<'_>, files: &[FileId]) -> Result<Reply, Refusal> {
     check_size("files in one command", files.len(), FILES_PER_STEP)?;
-    if tx.oldest()?.goes {
+    if tx.oldest()?.is_enabled {
         for &id in files {
             if let Some(record) = tx.any_file(id)?.filter(|it| is_idle(it, tx.now_ms())) {
                 put_record(tx, &FileRecord { keeping: Keeping::Over, ..record })?;

@@ -48,7 +48,9 @@ pub(crate) fn changed_by(command: &Command) -> Option<&ConversationId> {
     match command.unguarded() {
         Command::ReleaseDue { .. } => None,
         command if command.sending().is_some() => None,
-        Command::Wish { conversation, wanted, .. } => wanted.cleared_to.map(|_| conversation),
+        Command::SetPreferences { conversation, payload, .. } => {
+            payload.cleared_to.map(|_| conversation)
+        }
         command => match command.reach() {
             Reach::Members(id) | Reach::Changes(id, _) => Some(id),
             _ => None,

@@ -89,7 +89,8 @@ pub(super) fn open(
             (it.created_at_ms, it.name, it.terms, it.retention) =
                 (created_at_ms, name, terms, retention);
             // A message's own lifetime must never be taken for the conversation's.
-            it.let_go.former = it.let_go.former.or(retention.ttl_ms().map(|ms| (record.base, ms)));
+            it.released.former =
+                it.released.former.or(retention.ttl_ms().map(|ms| (record.base, ms)));
         });
     });
     Ok(join(tx, (id, record), &new, unread)?)

@@ -9,7 +9,7 @@ use crate::command::{Rejection, Reply};
 use crate::conversations::MAX_NAME_BYTES;
 use crate::conversations::direct::Direct as _;
 use crate::files::FileId;
-use crate::limits::MAX_NOTE_BYTES;
+use crate::limits::MAX_METADATA_BYTES;
 use crate::model::UserId;
 use crate::relations::{
     MAX_GREETING_BYTES, RelationLookup as _, RelationUpdate, relate_and_notify,
@@ -40,7 +40,7 @@ pub(super) fn user(
     profile: Option<Bytes>,
     picture: Option<FileId>,
 ) -> Result<Reply, Refusal> {
-    check_size("bytes of the profile", profile.as_ref().map_or(0, Bytes::len), MAX_NOTE_BYTES)?;
+    check_size("bytes of the profile", profile.as_ref().map_or(0, Bytes::len), MAX_METADATA_BYTES)?;
     check_not_deleted(tx, [user])?;
     if let Some(profile) = profile {
         let (fact, key) = (keys::fact(user, user, PROFILE), MetadataKey::User(user.clone()));

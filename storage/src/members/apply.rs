@@ -1,7 +1,6 @@
 //! Membership commands: joining, leaving and removal.
 //!
-//! Terminology: `Role::runs` is true for the owner and admins; `rules` holds the state machine version and the state
-//! added in version 2.
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use std::collections::BTreeSet;
 
@@ -105,7 +104,7 @@ pub(crate) fn ensure_capacity(
 ) -> Result<usize, Refusal> {
     let others = tx.member_set(conversation)?.len();
     let count = others + new.len();
-    let max = match tx.ledger.state.rules.version {
+    let max = match tx.ledger.state.versioned.version {
         ..4 => MAX_MEMBERS_TOLD_OF_CHANGES,
         4..8 => MAX_MEMBERS_WITHOUT_STREAMS,
         8.. => MAX_MEMBERS,

@@ -2,8 +2,6 @@
 //!
 //! They use the index of message end times ([endings]). Long runs are skipped by block summaries, without reading
 //! messages or blocks.
-//!
-//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -48,7 +46,7 @@ impl<'a> VisibilityCursor<'a> {
 
     /// Makes the cursor exact, for a reader that must not miss any visible message.
     pub(crate) fn exact(self, record: &ConversationRecord) -> Self {
-        Self { unreliable_to: record.let_go.former.map_or(0, |(to, _)| to), ..self }
+        Self { unreliable_to: record.released.former.map_or(0, |(to, _)| to), ..self }
     }
 
     /// Whether the index shows that a message is hidden.

@@ -1,6 +1,4 @@
 //! Command handlers for sending: each stores the message once, and appends a reference to every member's queue.
-//!
-//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use std::collections::BTreeMap;
 
@@ -284,7 +282,7 @@ pub(crate) fn send(
         }
         if let Some(ttl_ms) = ttl_matching_retention_ms {
             to.change_conversation(slot, |record| {
-                record.let_go.former.get_or_insert((seq - 1, ttl_ms));
+                record.released.former.get_or_insert((seq - 1, ttl_ms));
             });
         }
         to.send(slot, message);

@@ -138,7 +138,7 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn wishes_of_members(
+    pub fn preferences_of_members(
         &self,
         conversation: &ConversationId,
         after: Option<&UserId>,

@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
-use crate::limits::MAX_NOTE_BYTES;
+use crate::limits::MAX_METADATA_BYTES;
 use crate::model::{DeviceId, UserId};
 use crate::store::apply::check_size;
 use crate::store::keys::key_for;
@@ -30,7 +30,7 @@ pub(crate) fn register(
     token: Bytes,
     access: Bytes,
 ) -> Result<Reply, Refusal> {
-    check_size("bytes of a push token's access", access.len(), MAX_NOTE_BYTES)?;
+    check_size("bytes of a push token's access", access.len(), MAX_METADATA_BYTES)?;
     let reply = metadata::set(tx, MetadataKey::Device(user.clone(), device.clone()), Some(token))?;
     metadata::put(tx, access_key(user, device), Some(access))?;
     Ok(reply)

@@ -24,10 +24,10 @@ commands! {
         apply: bots::deliver(tx, &id, (taken, next), answers.into_iter().map(Into::into).collect()),
     }
     /// Updates a conversation's description, unless `version` is given and is not the current one.
-    23 Describe { actor: Actor, conversation: ConversationId, version: Option<u64>, wanted: ConversationUpdate } => {
-        version: METADATA, values: wanted.version(), precheck: check_extended(tx, wanted.version()),
+    23 Describe { actor: Actor, conversation: ConversationId, version: Option<u64>, payload: ConversationUpdate } => {
+        version: METADATA, values: payload.version(), precheck: check_extended(tx, payload.version()),
         reach: Members(conversation), adds: false,
-        apply: conversations::update::describe(tx, &actor, &conversation, version, wanted, &Governance::default()),
+        apply: conversations::update::describe(tx, &actor, &conversation, version, payload, &Governance::default()),
     }
     /// Removes a queue's items before `head`, [one step](crate::retention::TRIM_STEP) at a time.
     29 Trim { user: UserId, head: u64 } => {

@@ -3,8 +3,6 @@
 //! Eviction runs in rounds. A node that is low on space starts one by proposing a cutoff time. The leader deletes older
 //! data and finishes the round. The node then reclaims the space and reports that. All of this is in the log, so
 //! neither a restart nor a new leader deletes twice for one shortage.
-//!
-//! Terminology: `note()` encodes a setting as a metadata record; `goes` means that eviction is enabled.
 
 use serde::{Deserialize, Serialize};
 
@@ -88,7 +86,7 @@ pub(crate) fn set(
         return Err(bad(format!("a minimum age is at most {MAX_TTL_MS} ms")));
     }
     let (oldest, current) = (tx.oldest()?, tx.eviction()?);
-    let oldest = Oldest { goes: enabled.unwrap_or(oldest.goes), ..oldest };
+    let oldest = Oldest { is_enabled: enabled.unwrap_or(oldest.is_enabled), ..oldest };
     let min_age_ms = min_age_ms.unwrap_or(current.min_age_ms);
     let unchanged = oldest == tx.oldest()? && min_age_ms == current.min_age_ms;
     let changed = Eviction { min_age_ms, cutoff_ms: 0, waiting: None, ..current };
@@ -104,7 +102,7 @@ pub(crate) fn step(tx: &mut Tx<'_>, version: u64, step: EvictStep) -> Result<Rep
     match step {
         EvictStep::Begin { before_ms, node, held } => {
             let oldest = tx.oldest()?;
-            if !oldest.goes || current.is_running() {
+            if !oldest.is_enabled || current.is_running() {
                 return Err(bad("eviction is disabled, or a round is running".to_owned()));
             }
             // Messages that are sent from now on are never covered.
@@ -126,7 +124,7 @@ fn bad(why: String) -> Refusal {
 
 fn store(tx: &mut Tx<'_>, oldest: Option<Oldest>, eviction: Eviction) -> Result<Reply, Refusal> {
     if let Some(oldest) = oldest {
-        metadata::put(tx, store::keys::metadata(&MetadataKey::Oldest), Some(oldest.note()))?;
+        metadata::put(tx, store::keys::metadata(&MetadataKey::Oldest), Some(oldest.to_metadata()))?;
     }
     let eviction = Eviction { version: eviction.version + 1, ..eviction };
     metadata::put(tx, keys::eviction(), Some(codec::encode(&eviction).into()))?;

@@ -1,6 +1,4 @@
 //! Planning an [eviction](crate::retention::eviction) round: how far the cutoff must go to free a number of bytes on disk.
-//!
-//! Terminology: `goes` means that eviction is enabled.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +32,7 @@ pub(crate) trait Evictions: Metadata {
 
     /// The newest send time that the running round covers, where the newest stamp is `stamped_ms`.
     fn evicted_to_ms(&self, stamped_ms: u64, now_ms: u64) -> Result<Option<u64>, Fault> {
-        match self.oldest()?.goes {
+        match self.oldest()?.is_enabled {
             true => Ok(self.eviction()?.covers_to_ms(stamped_ms, now_ms)),
             false => Ok(None),
         }

@@ -25,6 +25,6 @@ pub use self::limits::{
     EXPIRED_KEPT_MS, EXPIRY_STEP_SEGMENTS, MAX_EXPIRED_PER_COMMAND, RELEASE_STEP,
     RELEASED_PER_COMMAND, TRIM_STEP, TRIM_STEP_USERS,
 };
-pub use self::model::{Kept, Oldest, Released, Retention};
+pub use self::model::{Oldest, Released, Retention, RetentionLimits};
 pub use self::release::ReleaseSearch;
 pub use self::trim::TrimSearch;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::limits::MAX_NOTE_BYTES;
+use crate::limits::MAX_METADATA_BYTES;
 use crate::messages::Message;
 use crate::{codec, version};
 
@@ -78,10 +78,10 @@ impl ExpiryPolicy {
         // Content that has already expired stays expired.
         let own =
             message.expires_at_ms.filter(|ends_ms| !is_former(ends_ms) || !message.has_content());
-        let kept = self.retention.ttl_ms().map(|ttl_ms| message.at_ms.saturating_add(ttl_ms));
-        match (own, kept) {
-            (Some(own), Some(kept)) if own < kept => Some((own, true)),
-            (_, Some(kept)) => Some((kept, false)),
+        let retention = self.retention.ttl_ms().map(|ttl_ms| message.at_ms.saturating_add(ttl_ms));
+        match (own, retention) {
+            (Some(own), Some(retention)) if own < retention => Some((own, true)),
+            (_, Some(retention)) => Some((retention, false)),
             (own, None) => Some((own?, true)),
         }
     }
@@ -97,41 +97,41 @@ impl ExpiryPolicy {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Oldest {
     /// Whether eviction is enabled. Otherwise a full disk rejects new data.
-    pub goes: bool,
+    pub is_enabled: bool,
     /// The highest cutoff of any eviction round, in milliseconds since the Unix epoch; 0 if there was none.
     pub before_ms: u64,
 }
 
 impl Oldest {
     /// Encodes it as a metadata record.
-    pub fn note(self) -> Bytes {
+    pub fn to_metadata(self) -> Bytes {
         codec::encode(&self).into()
     }
 
     /// Decodes the record. An unreadable one disables eviction.
     pub fn read(value: &[u8]) -> Self {
-        codec::decode("what goes first", value, MAX_NOTE_BYTES).unwrap_or_default()
+        codec::decode("what goes first", value, MAX_METADATA_BYTES).unwrap_or_default()
     }
 }
 
 /// A queue's limits. Without any, everything is kept.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept {
+pub struct RetentionLimits {
     /// Maximum number of items.
     pub items: Option<u64>,
     /// Maximum age, in milliseconds.
     pub ms: Option<u64>,
 }
 
-impl Kept {
+impl RetentionLimits {
     /// Encodes it as a metadata record.
-    pub fn note(self) -> Bytes {
+    pub fn to_metadata(self) -> Bytes {
         codec::encode(&self).into()
     }
 
     /// Decodes the record. An unreadable one sets no limits.
     pub fn read(value: &[u8]) -> Self {
-        codec::decode("how much of a queue is kept", value, MAX_NOTE_BYTES).unwrap_or_default()
+        codec::decode("how much of a queue is kept", value, MAX_METADATA_BYTES).unwrap_or_default()
     }
 }
 
@@ -161,8 +161,14 @@ mod tests {
         };
         let (short, long) = (Retention::Ttl { ttl_ms: 10 }, Retention::Ttl { ttl_ms: 1_000 });
         let (plain, own) = (message(3, None), message(3, Some(150)));
-        assert_eq!([short, long].map(|kept| ends(kept, None, &plain)), [Some(110), Some(1_100)]);
-        assert_eq!([short, long].map(|kept| ends(kept, None, &own)), [Some(110), Some(150)]);
+        assert_eq!(
+            [short, long].map(|retention| ends(retention, None, &plain)),
+            [Some(110), Some(1_100)]
+        );
+        assert_eq!(
+            [short, long].map(|retention| ends(retention, None, &own)),
+            [Some(110), Some(150)]
+        );
         assert_eq!(ends(Retention::Forever, None, &plain), None);
         assert_eq!(ends(Retention::Forever, None, &own), Some(150));
         // One of before version 5, when the conversation kept messages for 50 ms.

@@ -11,7 +11,7 @@ use quick_cache::unsync::Cache;
 use super::ages;
 use super::eviction_plan::Evictions as _;
 use super::limits::{EXPIRED_KEPT_MS, RELEASED_PER_COMMAND, TRIM_STEP};
-use super::model::{Kept, Retention};
+use super::model::{Retention, RetentionLimits};
 use super::retained::Retained as _;
 use crate::conversations::ConversationRecord;
 use crate::limits::MAX_FAN_OUT;
@@ -265,8 +265,13 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
     }
 
     /// The head that a queue's item limit requires, and the cutoff time for trimming by age.
-    pub(super) fn queue_limits(&self, record: UserRecord, limits: Kept) -> (u64, Option<u64>) {
-        let Kept { items, ms } = if self.by_settings { limits } else { Kept::default() };
+    pub(super) fn queue_limits(
+        &self,
+        record: UserRecord,
+        limits: RetentionLimits,
+    ) -> (u64, Option<u64>) {
+        let RetentionLimits { items, ms } =
+            if self.by_settings { limits } else { RetentionLimits::default() };
         let head = items.map_or(0, |items| (record.tail + 1).saturating_sub(items));
         let cutoff_ms = ms.and_then(|ms| self.now_ms.checked_sub(ms));
         (head.max(record.head), cutoff_ms.max(self.evicted_to_ms))
@@ -294,12 +299,15 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
 }
 
 /// The limits of a user's queue.
-pub(super) fn configured_limits(store: &impl Lookup, user: &UserId) -> Result<Kept, Fault> {
+pub(super) fn configured_limits(
+    store: &impl Lookup,
+    user: &UserId,
+) -> Result<RetentionLimits, Fault> {
     let own = store.metadata_at(&store::keys::metadata(&MetadataKey::Queue(user.clone())))?;
     let value = if own.is_some() {
         own
     } else {
         store.metadata_at(&store::keys::metadata(&MetadataKey::Queues))?
     };
-    Ok(value.map(|value| Kept::read(&value)).unwrap_or_default())
+    Ok(value.map(|value| RetentionLimits::read(&value)).unwrap_or_default())
 }

@@ -1,7 +1,5 @@
 //! Changes a conversation's retention, and purges the oldest messages that it no longer keeps. Public names call
 //! purging *release*.
-//!
-//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use super::limits::{RELEASE_STEP, RELEASED_PER_COMMAND};
 use super::model::{Released, Retention};
@@ -157,11 +155,11 @@ fn replace_retention(
         record.retention.ttl_ms().filter(|ttl_ms| !state.is_out_of_order(*ttl_ms, shown_ms));
     let cutoff_ms = cutoff_ms.and_then(|ttl_ms| shown_ms.checked_sub(ttl_ms));
     let first = tx.first_after(conversation, record.gone_to() + 1, record.tail, cutoff_ms)?;
-    let Released { places, to, former } = record.let_go;
+    let Released { places, to, former } = record.released;
     let former = former.or(record.retention.ttl_ms().map(|ttl_ms| (record.tail, ttl_ms)));
     // If retention was unlimited until now, all stored lifetimes were set by senders, regardless of later settings.
     let former = former.or((!tx.before(version::EVICTION)).then_some((0, 0)));
-    record.let_go = Released { places, to: to.max(first - 1), former };
+    record.released = Released { places, to: to.max(first - 1), former };
     if matches!(record.retention, Retention::UntilDelivered { .. })
         && !tx.before(version::DELIVERED_MESSAGES)
     {
@@ -334,8 +332,11 @@ impl View<'_> {
         let first = self.first_visible(id, &record, now_ms)?;
         let cutoff_ms = retention.ttl_ms().and_then(|ttl_ms| now_ms.checked_sub(ttl_ms));
         let to = self.first_after(id, first, record.tail, cutoff_ms)? - 1;
-        let changed =
-            ConversationRecord { retention, let_go: Released { to, ..record.let_go }, ..record };
+        let changed = ConversationRecord {
+            retention,
+            released: Released { to, ..record.released },
+            ..record
+        };
         let state = self.state();
         let policy = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
         Ok(Some(policy.messages_to(id, &changed, changed.tail, None)? + 1 - first))

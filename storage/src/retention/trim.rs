@@ -2,7 +2,7 @@
 
 use super::ages::SendTimeBound;
 use super::limits::{TRIM_STEP, TRIM_STEP_USERS};
-use super::model::Kept;
+use super::model::RetentionLimits;
 use super::policy::{DeletionPolicy, Reasons};
 use super::{ages, keys, policy};
 use crate::command::{Command, Rejection, Reply};
@@ -92,7 +92,7 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn kept(&self, user: &UserId) -> Result<Kept, Fault> {
+    pub fn retention_limits(&self, user: &UserId) -> Result<RetentionLimits, Fault> {
         policy::configured_limits(self, user)
     }
 
@@ -113,7 +113,7 @@ impl View<'_> {
         search.ended = users.len() < TRIM_STEP_USERS;
         let mut commands = Vec::new();
         for user in users {
-            let (first, head) = self.trim_range(&policy, &user, self.kept(&user)?)?;
+            let (first, head) = self.trim_range(&policy, &user, self.retention_limits(&user)?)?;
             for _ in 0..(head - first).div_ceil(TRIM_STEP) {
                 if commands.len() == STEP_COMMANDS {
                     // The next step goes on with this user.
@@ -135,7 +135,12 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn would_trim(&self, user: &UserId, limits: Kept, now_ms: u64) -> Result<u64, Fault> {
+    pub fn would_trim(
+        &self,
+        user: &UserId,
+        limits: RetentionLimits,
+        now_ms: u64,
+    ) -> Result<u64, Fault> {
         let state = self.state();
         let policy = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
         self.trim_range(&policy, user, limits).map(|(first, head)| head - first)
@@ -148,7 +153,7 @@ impl View<'_> {
     pub fn would_trim_next(
         &self,
         search: &mut TrimSearch,
-        limits: Kept,
+        limits: RetentionLimits,
         now_ms: u64,
     ) -> Result<Vec<u64>, Fault> {
         let mut users = self.users_after(search.after.as_ref(), TRIM_STEP_USERS)?;
@@ -186,7 +191,7 @@ impl View<'_> {
         &self,
         policy: &DeletionPolicy<'_, Self>,
         user: &UserId,
-        limits: Kept,
+        limits: RetentionLimits,
     ) -> Result<(u64, u64), Fault> {
         let Some(record) = self.user(user)?.filter(|_| !user.is_feed()) else { return Ok((0, 0)) };
         let (mut low, cutoff_ms) = policy.queue_limits(record, limits);

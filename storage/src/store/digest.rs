@@ -6,14 +6,12 @@
 //! the digest only compares honest nodes.
 //!
 //! Checkpoints store the sum, so changing any hash changes the storage format.
-//!
-//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::dedup::{DedupOutcome, DedupRecord};
-use super::epochs::Rules;
+use super::epochs::VersionedState;
 use super::keys::Table;
 use crate::codec;
 use crate::conversations::{ConversationKind, ConversationRecord, Existence, Terms};
@@ -130,8 +128,8 @@ pub(super) fn conversation(conversation: u128, record: &ConversationRecord) -> u
         if record.terms != Terms::default() {
             fields.bytes(&codec::encode(&record.terms));
         }
-        if record.let_go != Released::default() {
-            fields.bytes(&codec::encode(&record.let_go));
+        if record.released != Released::default() {
+            fields.bytes(&codec::encode(&record.released));
         }
         if let Some(ttl_ms) = record.new_ttl_ms {
             fields.number(ttl_ms);
@@ -305,8 +303,8 @@ pub(super) fn globals(numbers: &[u64; 5]) -> u128 {
 }
 
 /// The non-record state added in version 2.
-pub(super) fn version_2_fields(rules: &Rules) -> u128 {
-    xxh3_128(&codec::encode(rules))
+pub(super) fn version_2_fields(versioned: &VersionedState) -> u128 {
+    xxh3_128(&codec::encode(versioned))
 }
 
 /// The feed's state, apart from its queue.
@@ -384,7 +382,7 @@ mod tests {
             tail: 7,
             existence: Existence::Lasting,
             terms: Terms::default(),
-            let_go: Released::default(),
+            released: Released::default(),
             new_ttl_ms: None,
         };
         let (role, joined_at_ms) = (Role::Member, 8);

@@ -10,7 +10,7 @@ use super::Mark;
 use super::records::State;
 use super::time::{Rollback, Time};
 use crate::command::{Rejection, Reply};
-use crate::limits::{MAX_LIVES, MAX_RETIRED_NODES};
+use crate::limits::{MAX_EPOCHS, MAX_RETIRED_NODES};
 use crate::version;
 
 /// The state machine version of a new store.
@@ -20,7 +20,7 @@ pub const NEWEST_VERSION: u32 = version::NEWEST;
 
 /// The active version, and the state added in version 2.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Rules {
+pub(crate) struct VersionedState {
     pub(crate) version: u32,
     pub(crate) time: Time,
     /// The index after the newest entry that had commands.
@@ -30,7 +30,7 @@ pub(crate) struct Rules {
     pub(super) history: Arc<History>,
 }
 
-impl Default for Rules {
+impl Default for VersionedState {
     fn default() -> Self {
         Self { version: FIRST_VERSION, time: Time::default(), written: 0, history: Arc::default() }
     }
@@ -71,46 +71,46 @@ fn deserialize_history<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<History
 impl State {
     /// Whether this version or a later one is active.
     pub(crate) fn since(&self, version: u32) -> bool {
-        self.rules.version >= version
+        self.versioned.version >= version
     }
 
     /// Activates a newer version; `before_ms` is the state's time before the entry that says so.
     pub(super) fn raise_version(&mut self, version: u32, before_ms: u64) -> Reply {
         if !self.since(version::EPOCHS) && version >= version::EPOCHS {
-            self.rules.time = Time::since(if before_ms == 0 { self.now_ms } else { before_ms });
+            self.versioned.time = Time::since(if before_ms == 0 { self.now_ms } else { before_ms });
         }
-        self.rules.version = self.rules.version.max(version);
+        self.versioned.version = self.versioned.version.max(version);
         Reply::Done
     }
 
     /// Records the epoch that this entry and all later ones belong to.
     pub(crate) fn begin_epoch(&mut self, id: u64) -> Result<Reply, Rejection> {
         self.require(version::EPOCHS)?;
-        if !self.knows_life(id) {
-            let epochs = &mut Arc::make_mut(&mut self.rules.history).epochs;
-            if epochs.len() >= MAX_LIVES {
+        if !self.knows_epoch(id) {
+            let epochs = &mut Arc::make_mut(&mut self.versioned.history).epochs;
+            if epochs.len() >= MAX_EPOCHS {
                 epochs.remove(0);
             }
-            epochs.push(Epoch { id, first: self.rules.written });
+            epochs.push(Epoch { id, first: self.versioned.written });
         }
         Ok(Reply::Done)
     }
 
     /// Whether an epoch has this ID.
-    pub(super) fn knows_life(&self, id: u64) -> bool {
-        self.rules.history.epochs.iter().rev().any(|epoch| epoch.id == id)
+    pub(super) fn knows_epoch(&self, id: u64) -> bool {
+        self.versioned.history.epochs.iter().rev().any(|epoch| epoch.id == id)
     }
 
     /// Records that a node ID must never be reused.
     pub(crate) fn retire_node(&mut self, node: u64) -> Result<Reply, Rejection> {
         self.require(version::EPOCHS)?;
-        let retired = &self.rules.history.retired;
+        let retired = &self.versioned.history.retired;
         if let Err(index) = retired.binary_search(&node) {
             if retired.len() >= MAX_RETIRED_NODES {
                 let reason = format!("{MAX_RETIRED_NODES} nodes have left already");
                 return Err(Rejection::TooLarge(reason));
             }
-            Arc::make_mut(&mut self.rules.history).retired.insert(index, node);
+            Arc::make_mut(&mut self.versioned.history).retired.insert(index, node);
         }
         Ok(Reply::Done)
     }
@@ -122,33 +122,33 @@ impl State {
 
     /// The current resume token for clients.
     pub(crate) fn mark(&self) -> Option<Mark> {
-        let epoch = self.rules.history.epochs.last()?;
-        Some(Mark { life: epoch.id, at: self.rules.written })
+        let epoch = self.versioned.history.epochs.last()?;
+        Some(Mark { epoch: epoch.id, at: self.versioned.written })
     }
 
     /// Whether this state or an ancestor issued that resume token.
-    pub(super) fn gave(&self, mark: Mark) -> bool {
-        let epochs = &self.rules.history.epochs;
-        let Some(index) = epochs.iter().position(|epoch| epoch.id == mark.life) else {
+    pub(super) fn has_issued(&self, mark: Mark) -> bool {
+        let epochs = &self.versioned.history.epochs;
+        let Some(index) = epochs.iter().position(|epoch| epoch.id == mark.epoch) else {
             return false;
         };
-        let end = epochs.get(index + 1).map_or(self.rules.written, |next| next.first);
+        let end = epochs.get(index + 1).map_or(self.versioned.written, |next| next.first);
         mark.at <= end
     }
 
     /// Each epoch's id and first index, the oldest first.
     pub(crate) fn epochs(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.rules.history.epochs.iter().map(|epoch| (epoch.id, epoch.first))
+        self.versioned.history.epochs.iter().map(|epoch| (epoch.id, epoch.first))
     }
 
     /// Frees the IDs of removed nodes.
     pub(super) fn forget_retired(&mut self) {
-        Arc::make_mut(&mut self.rules.history).retired.clear();
+        Arc::make_mut(&mut self.versioned.history).retired.clear();
     }
 
     /// The IDs of removed nodes, ascending.
     pub(super) fn retired(&self) -> &[u64] {
-        &self.rules.history.retired
+        &self.versioned.history.retired
     }
 }
 
@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     fn append_entries(state: &mut State, entries: u64) {
-        state.rules.written += entries;
+        state.versioned.written += entries;
     }
 
     fn new() -> State {
@@ -181,23 +181,27 @@ mod tests {
         state.begin_epoch(8).unwrap();
         state.begin_epoch(8).unwrap();
         append_entries(&mut state, 1);
-        assert!(state.gave(early) && state.gave(late) && state.gave(state.mark().unwrap()));
+        assert!(
+            state.has_issued(early)
+                && state.has_issued(late)
+                && state.has_issued(state.mark().unwrap())
+        );
         // The restored state begins its own epoch, and advances past the clients' positions.
         let mut restored = backup;
-        assert!(restored.gave(early) && !restored.gave(late));
+        assert!(restored.has_issued(early) && !restored.has_issued(late));
         restored.begin_epoch(9).unwrap();
         append_entries(&mut restored, 50);
-        assert!(restored.gave(early) && !restored.gave(late));
-        assert!(!restored.gave(state.mark().unwrap()));
+        assert!(restored.has_issued(early) && !restored.has_issued(late));
+        assert!(!restored.has_issued(state.mark().unwrap()));
     }
 
     #[test]
     fn epochs_and_retired_nodes_are_bounded() {
         let mut state = new();
-        for id in 0..MAX_LIVES as u64 + 5 {
+        for id in 0..MAX_EPOCHS as u64 + 5 {
             state.begin_epoch(id).unwrap();
         }
-        assert_eq!(state.rules.history.epochs.len(), MAX_LIVES);
+        assert_eq!(state.versioned.history.epochs.len(), MAX_EPOCHS);
         for node in (0..MAX_RETIRED_NODES as u64).rev() {
             state.retire_node(node).unwrap();
         }

@@ -3,8 +3,6 @@
 //! Clusters restored from one backup use the same terms and indexes for different entries, but their random
 //! [epochs](crate::store::epochs) differ. Backup files include the epochs, so that none is mistaken for the continuation
 //! of another history.
-//!
-//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use std::path::Path;
 
@@ -13,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::records::State;
 use super::{Mark, Store, records};
 use crate::fs::Disk;
-use crate::limits::MAX_LIVES;
+use crate::limits::MAX_EPOCHS;
 use crate::model::{LogPosition, ShardId};
 use crate::{Fault, codec, cold};
 
@@ -25,15 +23,15 @@ pub struct Lineage {
     /// The index after the newest entry that had commands.
     written: u64,
     /// Each epoch's ID and first index, oldest first.
-    lives: Vec<(u64, u64)>,
+    epochs: Vec<(u64, u64)>,
 }
 
 impl Lineage {
     pub(crate) fn of(state: &State) -> Self {
         Self {
             applied: state.applied,
-            written: state.rules.written,
-            lives: state.epochs().collect(),
+            written: state.versioned.written,
+            epochs: state.epochs().collect(),
         }
     }
 
@@ -55,39 +53,39 @@ impl Lineage {
 
     /// The state's resume token; `None` before the first epoch.
     pub fn mark(&self) -> Option<Mark> {
-        self.lives.last().map(|(epoch, _)| Mark { life: *epoch, at: self.written })
+        self.epochs.last().map(|(epoch, _)| Mark { epoch: *epoch, at: self.written })
     }
 
     /// The ID of the oldest recorded epoch.
-    pub fn first_life(&self) -> Option<u64> {
-        self.lives.first().map(|(epoch, _)| *epoch)
+    pub fn first_epoch(&self) -> Option<u64> {
+        self.epochs.first().map(|(epoch, _)| *epoch)
     }
 
     /// Whether this state is `earlier` or descends from it. `None` if `earlier` predates the first epoch.
     pub fn continues(&self, earlier: &Self) -> Option<bool> {
-        earlier.mark().map(|mark| self.gave(mark))
+        earlier.mark().map(|mark| self.has_issued(mark))
     }
 
     /// Whether this state or an ancestor issued that resume token.
-    pub fn gave(&self, mark: Mark) -> bool {
-        let Some(index) = self.lives.iter().position(|(id, _)| *id == mark.life) else {
+    pub fn has_issued(&self, mark: Mark) -> bool {
+        let Some(index) = self.epochs.iter().position(|(id, _)| *id == mark.epoch) else {
             return false;
         };
-        mark.at <= self.lives.get(index + 1).map_or(self.written, |(_, first)| *first)
+        mark.at <= self.epochs.get(index + 1).map_or(self.written, |(_, first)| *first)
     }
 
     /// Whether this state is at least as far as `earlier`, and provably does not descend from it.
     pub fn contradicts(&self, earlier: &Self) -> bool {
         // A full list may have dropped the other's epoch.
-        let has_all_epochs = self.lives.len() < MAX_LIVES;
+        let has_all_epochs = self.epochs.len() < MAX_EPOCHS;
         has_all_epochs && self.written >= earlier.written && self.continues(earlier) == Some(false)
     }
 
     /// Encodes it with only the epochs that can apply from entry `index` on.
     pub fn encode_from(mut self, index: u64) -> Vec<u8> {
         // An epoch's first index may precede the entry that records it, so keep the previous epoch too.
-        let begun = self.lives.partition_point(|(_, first)| *first <= index);
-        self.lives.drain(..begun.saturating_sub(2));
+        let begun = self.epochs.partition_point(|(_, first)| *first <= index);
+        self.epochs.drain(..begun.saturating_sub(2));
         codec::encode(&self)
     }
 
@@ -122,7 +120,7 @@ mod tests {
 
     fn lineage(written: u64, epochs: &[(u64, u64)]) -> Lineage {
         let applied = Some(LogPosition { term: 2, index: written });
-        Lineage { applied, written, lives: epochs.to_vec() }
+        Lineage { applied, written, epochs: epochs.to_vec() }
     }
 
     #[test]

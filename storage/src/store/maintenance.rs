@@ -105,7 +105,7 @@ impl Store {
                 })?;
             Ok(())
         })?;
-        self.let_go.fetch_add(obsolete_bytes, Ordering::Relaxed);
+        self.released.fetch_add(obsolete_bytes, Ordering::Relaxed);
         // Until the generation leaves the hot tier, it overrides the older cached versions.
         if !frozen.revised.is_empty() && !planted::is(Bug::StaleSegment) {
             self.segments.lock().forget(|conversation| frozen.revised.contains_key(conversation));
@@ -204,7 +204,7 @@ impl Store {
     /// Why it cannot be installed.
     pub fn check_spool(&self, spool: &Spool) -> Result<AppliedState, Fault> {
         let state = spool.verify(self.cold.shard())?;
-        self.guard_recoverable(|| self.cold.look_for_room(self.cold.space_to_install(spool)?))?;
+        self.guard_recoverable(|| self.cold.poll_disk_space(self.cold.space_to_install(spool)?))?;
         Ok(state)
     }
 
@@ -281,8 +281,8 @@ impl Store {
     ///
     /// # Errors
     /// [`Fault::Io`] if not; the store continues. Any other [`Fault`] stops it.
-    pub fn look_for_room(&self, bytes: u64) -> Result<(), Fault> {
-        self.guard_recoverable(|| self.cold.look_for_room(bytes))
+    pub fn poll_disk_space(&self, bytes: u64) -> Result<(), Fault> {
+        self.guard_recoverable(|| self.cold.poll_disk_space(bytes))
     }
 
     /// Replaces the state with a file that [`Store::check_snapshot`] has verified. A crash at any

@@ -14,7 +14,7 @@ use super::query::View;
 use super::tx::{Refusal, Tx};
 use crate::command::{Effect, Rejection, Reply};
 use crate::files::holders;
-use crate::limits::{MAX_NOTE_BYTES, MAX_PAGE, MAX_VALUE_BYTES};
+use crate::limits::{MAX_METADATA_BYTES, MAX_PAGE, MAX_VALUE_BYTES};
 use crate::model::{DeviceId, SettingId, UserId, WebhookId};
 use crate::profiles::before_change;
 use crate::settings::MAX_SETTINGS;
@@ -121,7 +121,7 @@ pub(crate) fn set_value(
     about: MetadataKey,
     value: Option<Bytes>,
 ) -> Result<Reply, Refusal> {
-    check_size("bytes of a note", value.as_ref().map_or(0, Bytes::len), MAX_NOTE_BYTES)?;
+    check_size("bytes of a note", value.as_ref().map_or(0, Bytes::len), MAX_METADATA_BYTES)?;
     tx.ledger.state.require(about.version())?;
     match &about {
         MetadataKey::Setting(_) => {

@@ -136,7 +136,7 @@ pub struct Store {
     /// What the queries of background jobs have read, which `records_read` leaves out.
     records_read_by_jobs: AtomicU64,
     /// Bytes that checkpoints took out of the cold tier since its engine last made room.
-    let_go: AtomicU64,
+    released: AtomicU64,
     /// Those among them that its engine gives back right now.
     reclaiming: AtomicU64,
     /// See [`Store::report_message_changes`]. Changes only while `applier` is held.
@@ -182,7 +182,7 @@ impl Store {
             summaries: Summaries::with_capacity(options.summary_bytes()),
             records_read: AtomicU64::new(0),
             records_read_by_jobs: AtomicU64::new(0),
-            let_go: AtomicU64::new(0),
+            released: AtomicU64::new(0),
             reclaiming: AtomicU64::new(0),
             reports_messages: AtomicBool::new(false),
             is_rebuilding: AtomicBool::new(false),

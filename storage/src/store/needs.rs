@@ -32,7 +32,7 @@ use crate::{Fault, files, messages, retention, signals, threads, users, version}
 pub(super) fn look_up(tx: &mut Tx<'_>, batch: &Batch) {
     tx.ledger.dedup_hashes.clear();
     let at_ms = batch.at_ms.max(tx.now_ms());
-    if tx.ledger.state.feed.kept.is_some() && tx.hot.active.feed.is_none() {
+    if tx.ledger.state.feed.retention_limits.is_some() && tx.hot.active.feed.is_none() {
         let _ = tx.stored_user(&UserId::feed());
     }
     let _ = tx.look_up_expiring(batch.commands.len() * DEDUP_EXPIRE_PER_COMMAND, at_ms);
@@ -43,7 +43,7 @@ pub(super) fn look_up(tx: &mut Tx<'_>, batch: &Batch) {
                 Condition::Grounds { user, grounds } => {
                     grounds.iter().for_each(|ground| drop(tx.holds(user, ground, at_ms)));
                 }
-                Condition::Note { about, .. } => drop(tx.metadata_at(&keys::metadata(about))),
+                Condition::Metadata { about, .. } => drop(tx.metadata_at(&keys::metadata(about))),
                 Condition::Settings(_) | Condition::Webhook { .. } | Condition::Feed(_) => {}
             }
             command = then.as_ref();

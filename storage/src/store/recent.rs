@@ -302,7 +302,7 @@ mod tests {
                 tail: 0,
                 existence: Existence::Lasting,
                 terms: Terms::default(),
-                let_go: Released::default(),
+                released: Released::default(),
                 new_ttl_ms: None,
             };
             let slot = generation.insert_conversation(id.clone(), record);

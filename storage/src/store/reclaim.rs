@@ -17,7 +17,7 @@ const TRIM_STEP_BYTES: usize = 2 * 1024 * 1024;
 impl Store {
     /// Whether checkpoints have deleted enough for [`Store::reclaim`] to be worth its writes.
     pub fn is_reclaim_due(&self) -> bool {
-        self.is_worth_reclaiming(self.let_go.load(Ordering::Relaxed), RECLAIM_SHARE)
+        self.is_worth_reclaiming(self.released.load(Ordering::Relaxed), RECLAIM_SHARE)
     }
 
     pub(super) fn is_worth_reclaiming(&self, bytes: u64, share: u64) -> bool {
@@ -39,7 +39,7 @@ impl Store {
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.
     pub fn reclaim_for(&self, goal: Goal) -> Result<(), Fault> {
-        let bytes = self.let_go.swap(0, Ordering::Relaxed);
+        let bytes = self.released.swap(0, Ordering::Relaxed);
         self.reclaiming.fetch_add(bytes, Ordering::Relaxed);
         let mut step = self.compact(&[], goal);
         while let Ok(Compacted::UpTo(next)) = &step
@@ -83,18 +83,18 @@ impl Store {
     }
 
     /// About how many bytes of deleted content are still on the disk.
-    pub fn letting_go_bytes(&self) -> u64 {
+    pub fn released_bytes(&self) -> u64 {
         let hot = self.hot.read();
         let generations = std::iter::once(&hot.active).chain(hot.frozen.as_deref());
         let to_write: usize = generations.map(|generation| generation.obsolete_bytes).sum();
         to_write as u64
-            + self.let_go.load(Ordering::Relaxed)
+            + self.released.load(Ordering::Relaxed)
             + self.reclaiming.load(Ordering::Relaxed)
     }
 
-    /// Adds to [`Store::letting_go_bytes`] what an earlier process left.
+    /// Adds to [`Store::released_bytes`] what an earlier process left.
     pub fn add_unreclaimed(&self, bytes: u64) {
-        self.let_go.fetch_add(bytes, Ordering::Relaxed);
+        self.released.fetch_add(bytes, Ordering::Relaxed);
     }
 
     /// Removes purged messages from the oldest segments of the conversations after `after`, which changes neither query

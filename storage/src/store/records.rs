@@ -2,8 +2,6 @@
 //!
 //! Values use the codec and carry its version byte. The records of [`model`](crate::model) are stored as they are; this
 //! file adds the types for segments and checkpoints.
-//!
-//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use std::sync::Arc;
 
@@ -12,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::dedup::DedupRecord;
 use super::digest::SetDigest;
-use super::epochs::Rules;
+use super::epochs::VersionedState;
 use super::{AppliedState, Counts, Digest, digest};
 use crate::limits::MAX_VALUE_BYTES;
 use crate::messages::Message;
@@ -53,7 +51,7 @@ pub(crate) struct State {
     pub(crate) counts: StoredCounts,
     /// The active state machine version and its associated state.
     #[serde(skip)]
-    pub(crate) rules: Rules,
+    pub(crate) versioned: VersionedState,
     /// The feed's state apart from its queue, since version 3. Shared, because the state is copied for each entry.
     #[serde(skip)]
     pub(crate) feed: Arc<Feed>,
@@ -102,7 +100,7 @@ impl State {
         let mut sum = records;
         sum.add(globals);
         if self.since(version::EPOCHS) {
-            sum.add(digest::version_2_fields(&self.rules));
+            sum.add(digest::version_2_fields(&self.versioned));
         }
         if self.since(version::WEBHOOKS) {
             sum.add(digest::feed(&self.feed));
@@ -118,10 +116,10 @@ impl State {
 
     /// The bytes that a checkpoint carries.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![layout(self.rules.version)];
+        let mut bytes = vec![layout(self.versioned.version)];
         codec::encode_into(self, &mut bytes);
         if self.since(version::EPOCHS) {
-            codec::encode_into(&self.rules, &mut bytes);
+            codec::encode_into(&self.versioned, &mut bytes);
         }
         if self.since(version::WEBHOOKS) {
             codec::encode_into(&*self.feed, &mut bytes);
@@ -146,23 +144,23 @@ impl State {
                 Err(Fault::Version { what: what.to_owned(), found, supported: LAYOUT })
             }
             Some((&found, body)) if found >= layout(version::STREAMS) => {
-                let (state, rules, feed, settings_version, global_seq): (Self, _, Feed, _, _) =
+                let (state, versioned, feed, settings_version, global_seq): (Self, _, Feed, _, _) =
                     codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
-                Ok(Self { rules, feed: Arc::new(feed), settings_version, global_seq, ..state })
+                Ok(Self { versioned, feed: Arc::new(feed), settings_version, global_seq, ..state })
             }
             Some((&found, body)) if found >= layout(version::CONDITIONS) => {
-                let (state, rules, feed, settings_version): (Self, _, Feed, _) =
+                let (state, versioned, feed, settings_version): (Self, _, Feed, _) =
                     codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
-                Ok(Self { rules, feed: Arc::new(feed), settings_version, ..state })
+                Ok(Self { versioned, feed: Arc::new(feed), settings_version, ..state })
             }
             Some((&found, body)) if found >= layout(version::WEBHOOKS) => {
-                let (state, rules, feed): (Self, _, Feed) =
+                let (state, versioned, feed): (Self, _, Feed) =
                     codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
-                Ok(Self { rules, feed: Arc::new(feed), ..state })
+                Ok(Self { versioned, feed: Arc::new(feed), ..state })
             }
             Some((&found, body)) if found >= layout(version::EPOCHS) => {
-                let (state, rules) = codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
-                Ok(Self { rules, ..state })
+                let (state, versioned) = codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
+                Ok(Self { versioned, ..state })
             }
             Some((_, body)) => codec::decode_bare(what, body, MAX_VALUE_BYTES),
             None => Err(Fault::corrupt("the stored state is empty")),
@@ -203,7 +201,7 @@ mod tests {
     use crate::messages::endings::Endings;
     use crate::model;
     use crate::store::dedup::{DedupKey, DedupOutcome};
-    use crate::webhooks::FeedKept;
+    use crate::webhooks::FeedLimits;
 
     fn hex(bytes: &[u8]) -> String {
         bytes.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -233,7 +231,7 @@ mod tests {
             dedup_next: 3,
             digest: SetDigest(4),
             counts: StoredCounts { users: 6, ..StoredCounts::default() },
-            rules: Rules::default(),
+            versioned: VersionedState::default(),
             feed: Arc::default(),
             settings_version: 0,
             global_seq: 0,
@@ -246,7 +244,7 @@ mod tests {
         state.raise_version(version::EPOCHS, 5);
         state.stamp(300);
         state.apply_clock_report(300, false, 20).unwrap();
-        state.rules.written = 301;
+        state.versioned.written = 301;
         state.begin_epoch(u64::MAX).unwrap();
         state.retire_node(3).unwrap();
         state
@@ -257,7 +255,7 @@ mod tests {
         let mut state = state();
         state.raise_version(version::WEBHOOKS, 5);
         let feed = Arc::make_mut(&mut state.feed);
-        feed.kept = Some(FeedKept { ms: 6, events: 7 });
+        feed.retention_limits = Some(FeedLimits { ms: 6, events: 7 });
         feed.record_sample(8, 9);
         state
     }

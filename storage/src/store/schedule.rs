@@ -89,7 +89,7 @@ impl Schedule {
         if since(self.reclaimed) >= interval
             && (is_scarce || !store.cold.needs_copy())
             && (is_scarce && std::mem::take(&mut self.needs_compaction)
-                || store.is_worth_reclaiming(store.letting_go_bytes(), share))
+                || store.is_worth_reclaiming(store.released_bytes(), share))
         {
             self.reclaimed = now;
             return Some(Chore::Reclaim(goal));

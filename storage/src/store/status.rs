@@ -17,7 +17,7 @@ use crate::version;
 impl Store {
     /// The active state machine version, from [`FIRST_VERSION`] on.
     pub fn active_version(&self) -> u32 {
-        self.hot.read().state.rules.version.max(FIRST_VERSION)
+        self.hot.read().state.versioned.version.max(FIRST_VERSION)
     }
 
     /// Whether the active version is too old to serve clients: see [`version::FLOOR`].
@@ -88,8 +88,8 @@ impl Store {
     }
 
     /// Whether the epoch with this ID is recorded in the state. `life` is the public API's name for an epoch.
-    pub fn knows_life(&self, id: u64) -> bool {
-        self.hot.read().state.knows_life(id)
+    pub fn knows_epoch(&self, id: u64) -> bool {
+        self.hot.read().state.knows_epoch(id)
     }
 
     /// The IDs of removed nodes, ascending.
@@ -112,8 +112,8 @@ impl View<'_> {
 
     /// Whether the resume token belongs to this state's history. A lagging node does not know the newest tokens, so call
     /// this after a read barrier.
-    pub fn gave(&self, mark: Mark) -> bool {
-        self.in_hot(|hot| hot.state.gave(mark))
+    pub fn has_issued(&self, mark: Mark) -> bool {
+        self.in_hot(|hot| hot.state.has_issued(mark))
     }
 }
 

@@ -13,8 +13,6 @@
 //! Stamps roll back past the settled time only if a majority confirms that. A dedup record stamped before a rollback
 //! counts as no later than the rollback. Otherwise the oldest record would block the expiry of all others until its
 //! stamp was reached.
-//!
-//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use std::sync::Arc;
 
@@ -54,13 +52,13 @@ impl State {
     /// Applies a batch's timestamp.
     pub(crate) fn stamp(&mut self, at_ms: u64) {
         let is_rollback = self.since(version::SETTLED_TIME)
-            && at_ms >= self.rules.time.settled_ms
+            && at_ms >= self.versioned.time.settled_ms
             && at_ms.saturating_add(CLOCK_SKEW_MS) < self.now_ms;
         if is_rollback {
             return self.roll_back(at_ms);
         }
         if self.since(version::SETTLED_TIME) && at_ms > self.now_ms.saturating_add(CLOCK_SKEW_MS) {
-            let jumps = &mut Arc::make_mut(&mut self.rules.history).jumped_from_ms;
+            let jumps = &mut Arc::make_mut(&mut self.versioned.history).jumped_from_ms;
             if jumps.len() == MAX_JUMPS {
                 jumps.remove(0);
             }
@@ -72,14 +70,14 @@ impl State {
     /// Rolls timestamps back to `clock_ms`, but not to slightly before where they jumped from: tolerated skew must not
     /// reorder anything.
     fn roll_back(&mut self, clock_ms: u64) {
-        let jumps = self.rules.history.jumped_from_ms.iter().copied();
+        let jumps = self.versioned.history.jumped_from_ms.iter().copied();
         let jump_origins =
             jumps.filter(|from_ms| *from_ms <= clock_ms.saturating_add(CLOCK_SKEW_MS));
         let at_ms = jump_origins.max().unwrap_or(0).max(clock_ms);
         let peak_ms = std::mem::replace(&mut self.now_ms, at_ms);
-        self.rules.time.waited_ms = 0;
+        self.versioned.time.waited_ms = 0;
         let (head, next) = (self.dedup_head, self.dedup_next);
-        let history = Arc::make_mut(&mut self.rules.history);
+        let history = Arc::make_mut(&mut self.versioned.history);
         history.peak_ms = history.peak_ms.max(peak_ms);
         let rollbacks = &mut history.rollbacks;
         rollbacks.retain(|rollback| rollback.dedup_next > head);
@@ -91,13 +89,13 @@ impl State {
 
     /// Whether a clock rollback may have left timestamps out of order among messages younger than `age_ms`.
     pub(crate) fn is_out_of_order(&self, age_ms: u64, now_ms: u64) -> bool {
-        self.rules.history.peak_ms.saturating_add(age_ms) > now_ms
+        self.versioned.history.peak_ms.saturating_add(age_ms) > now_ms
     }
 
     /// An upper bound on the time of the dedup record with this number, regardless of its timestamp.
     pub(super) fn latest_request_ms(&self, number: u64) -> u64 {
         let later =
-            self.rules.history.rollbacks.iter().filter(|rollback| number < rollback.dedup_next);
+            self.versioned.history.rollbacks.iter().filter(|rollback| number < rollback.dedup_next);
         later.map(|rollback| rollback.to_ms).min().unwrap_or(u64::MAX)
     }
 
@@ -110,7 +108,7 @@ impl State {
         elapsed_ms: u64,
     ) -> Result<Reply, Rejection> {
         self.require(version::SETTLED_TIME)?;
-        let time = &mut self.rules.time;
+        let time = &mut self.versioned.time;
         let passed_ms = time.settled_ms.saturating_add(elapsed_ms).min(self.now_ms);
         time.settled_ms = time.settled_ms.max(passed_ms);
         let offset_ms = at_ms.abs_diff(time.settled_ms);
@@ -123,14 +121,14 @@ impl State {
         if at_ms.saturating_add(CLOCK_SKEW_MS) < self.now_ms {
             self.roll_back(at_ms);
         }
-        self.rules.time.settled_ms = self.now_ms;
-        self.rules.time.waited_ms = 0;
+        self.versioned.time.settled_ms = self.now_ms;
+        self.versioned.time.waited_ms = 0;
         Ok(Reply::Done)
     }
 
     /// The time used for permanent deletions.
     pub(crate) fn settled_ms(&self) -> u64 {
-        if self.since(version::SETTLED_TIME) { self.rules.time.settled_ms } else { self.now_ms }
+        if self.since(version::SETTLED_TIME) { self.versioned.time.settled_ms } else { self.now_ms }
     }
 
     /// The time used to hide expired messages: the newest timestamp, unless that jumped.
@@ -235,12 +233,12 @@ mod tests {
             state.stamp(START_MS + 40 * DAY);
             state.stamp(START_MS + 2 * HOUR);
         }
-        assert_eq!(state.rules.history.rollbacks.len(), MAX_CAME_BACK);
+        assert_eq!(state.versioned.history.rollbacks.len(), MAX_CAME_BACK);
         assert_eq!(state.latest_request_ms(4), START_MS + 2 * HOUR);
         state.dedup_head = state.dedup_next;
         state.stamp(START_MS + 40 * DAY);
         state.stamp(START_MS + 3 * HOUR);
-        assert_eq!(state.rules.history.rollbacks.len(), 1, "expired rollbacks are dropped");
+        assert_eq!(state.versioned.history.rollbacks.len(), 1, "expired rollbacks are dropped");
     }
 
     #[test]

@@ -128,7 +128,7 @@ pub struct Times {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mark {
     /// The epoch in which it was issued.
-    pub life: u64,
+    pub epoch: u64,
     /// How much of the log it covers.
     pub at: u64,
 }

@@ -252,8 +252,8 @@ impl<'a> Writer<'a> {
     /// must be loaded.
     pub(crate) fn release(&mut self, conversation: usize, messages: &[Message], to: u64) {
         self.change_conversation(conversation, |record| {
-            record.let_go.places += messages.len() as u64;
-            record.let_go.to = record.let_go.to.max(to);
+            record.released.places += messages.len() as u64;
+            record.released.to = record.released.to.max(to);
         });
         self.record_messages(conversation, 1, to, true);
         let (id, hash) = self.conversation(conversation);

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::delete::check_not_deleted;
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply, copied, maybe_copied};
-use crate::limits::MAX_NOTE_BYTES;
+use crate::limits::MAX_METADATA_BYTES;
 use crate::members::query::MemberLookup as _;
 use crate::model::{ConversationId, DeviceId, UserId};
 use crate::store::apply::check_size;
@@ -93,7 +93,11 @@ pub(crate) fn change(
         SignInChange::Bind(account) => return bind(tx, user, account),
         SignInChange::Unbind => unbind(tx, user)?,
         SignInChange::Invitations { old, new } => {
-            check_size("bytes of invitations", new.as_ref().map_or(0, Bytes::len), MAX_NOTE_BYTES)?;
+            check_size(
+                "bytes of invitations",
+                new.as_ref().map_or(0, Bytes::len),
+                MAX_METADATA_BYTES,
+            )?;
             if tx.metadata_at(&invitations_key(user))? != old {
                 return Err(Rejection::Changed.into());
             }

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use super::limits::{
     FEED_MARKS, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS,
 };
-use super::model::{FeedKept, FeedStatus, Webhook, WebhookSettings};
+use super::model::{FeedLimits, FeedStatus, Webhook, WebhookSettings};
 use crate::command::{Rejection, Reply};
-use crate::limits::MAX_LIVES;
+use crate::limits::MAX_EPOCHS;
 use crate::model::{UserId, WebhookId};
 use crate::retention::{TRIM_STEP, trim};
 use crate::store::lookup::Lookup as _;
@@ -28,13 +28,13 @@ use crate::{Fault, store, users, version};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Feed {
     /// The feed's retention; `None` without a feed.
-    pub(crate) kept: Option<FeedKept>,
+    pub(crate) retention_limits: Option<FeedLimits>,
     /// Samples of the next event's number over time, ascending.
     samples: Vec<TailSample>,
     webhooks: BTreeMap<WebhookId, Webhook>,
     /// The first event of each epoch that wrote some, with the epoch's ID: after a restore the same
     /// numbers are given again, to other events.
-    lives: Vec<(u64, u64)>,
+    epochs: Vec<(u64, u64)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ struct TailSample {
 impl Feed {
     /// The oldest event that retention keeps, given the queue's bounds.
     fn first_kept(&self, record: UserRecord, now_ms: u64) -> u64 {
-        let Some(retention) = self.kept else { return record.tail + 1 };
+        let Some(retention) = self.retention_limits else { return record.tail + 1 };
         let is_old = |sample: &&TailSample| sample.at_ms.saturating_add(retention.ms) <= now_ms;
         let by_time = self.samples.iter().take_while(is_old).last().map_or(1, |sample| sample.next);
         by_time.max((record.tail + 1).saturating_sub(retention.events)).max(record.head)
@@ -54,7 +54,7 @@ impl Feed {
 
     /// Whether the next sample of the queue's tail is due.
     fn is_sample_due(&self, now_ms: u64) -> bool {
-        let Some(retention) = self.kept else { return false };
+        let Some(retention) = self.retention_limits else { return false };
         let due = |sample: &TailSample| {
             sample.at_ms.saturating_add(retention.ms / FEED_MARKS as u64) <= now_ms
         };
@@ -71,7 +71,7 @@ impl Feed {
 
     /// Whether the feed's pseudo-user exists. It is excluded from user counts.
     pub(crate) fn has_queue(&self) -> bool {
-        self.kept.is_some() || !self.samples.is_empty()
+        self.retention_limits.is_some() || !self.samples.is_empty()
     }
 
     /// The settings of a webhook, if it exists.
@@ -86,16 +86,20 @@ impl Feed {
     /// The feed's public status.
     pub(crate) fn status(&self) -> FeedStatus {
         let webhooks = self.webhooks.iter().map(|(id, hook)| (id.clone(), hook.clone()));
-        FeedStatus { kept: self.kept, webhooks: webhooks.collect(), lives: self.lives.clone() }
+        FeedStatus {
+            retention_limits: self.retention_limits,
+            webhooks: webhooks.collect(),
+            epochs: self.epochs.clone(),
+        }
     }
 
     /// Records to which epoch the events from `next` on belong.
     fn begin_epoch(&mut self, next: u64, epoch: u64) {
-        self.lives.retain(|(first, _)| *first != next);
-        if self.lives.len() >= MAX_LIVES {
-            self.lives.remove(0);
+        self.epochs.retain(|(first, _)| *first != next);
+        if self.epochs.len() >= MAX_EPOCHS {
+            self.epochs.remove(0);
         }
-        self.lives.push((next, epoch));
+        self.epochs.push((next, epoch));
     }
 }
 
@@ -106,27 +110,33 @@ impl State {
 }
 
 /// Enables or disables the feed, or changes its retention.
-pub(crate) fn set_retention(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<Reply, Refusal> {
-    if kept.is_some_and(|kept| kept.ms == 0 || kept.events == 0) {
+pub(crate) fn set_retention(
+    tx: &mut Tx<'_>,
+    retention_limits: Option<FeedLimits>,
+) -> Result<Reply, Refusal> {
+    if retention_limits
+        .is_some_and(|retention_limits| retention_limits.ms == 0 || retention_limits.events == 0)
+    {
         return Err(Rejection::BadRequest("a feed keeps something".to_owned()).into());
     }
     let mut webhooks = tx.ledger.state.feed.webhooks.values();
-    if kept.is_none() && webhooks.any(|hook| hook.settings.user.is_none()) {
+    if retention_limits.is_none() && webhooks.any(|hook| hook.settings.user.is_none()) {
         return Err(Rejection::BadRequest("webhooks need the feed".to_owned()).into());
     }
-    apply_retention(tx, kept)?;
+    apply_retention(tx, retention_limits)?;
     Ok(Reply::Done)
 }
 
-fn apply_retention(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault> {
-    let enables_feed = kept.is_some() && tx.ledger.state.feed.kept.is_none();
+fn apply_retention(tx: &mut Tx<'_>, retention_limits: Option<FeedLimits>) -> Result<(), Fault> {
+    let enables_feed =
+        retention_limits.is_some() && tx.ledger.state.feed.retention_limits.is_none();
     // A sample shows that a disabled feed once had a queue, even if it was enabled and disabled in one entry.
     if enables_feed && !tx.before(version::CONDITIONS) && tx.ledger.state.feed.samples.is_empty() {
         let (next, now_ms) =
             (queue_record(tx, &UserId::feed())?.tail + 1, tx.ledger.state.settled_ms());
         tx.ledger.state.feed_mut().record_sample(next, now_ms);
     }
-    tx.ledger.state.feed_mut().kept = kept;
+    tx.ledger.state.feed_mut().retention_limits = retention_limits;
     if enables_feed {
         record_epoch(tx)?;
     }
@@ -135,9 +145,9 @@ fn apply_retention(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault>
 
 /// Records which epoch writes from now on, if there is a feed.
 pub(crate) fn record_epoch(tx: &mut Tx<'_>) -> Result<(), Fault> {
-    if let (Some(_), Some(mark)) = (tx.ledger.state.feed.kept, tx.ledger.state.mark()) {
+    if let (Some(_), Some(mark)) = (tx.ledger.state.feed.retention_limits, tx.ledger.state.mark()) {
         let next = queue_record(tx, &UserId::feed())?.tail + 1;
-        tx.ledger.state.feed_mut().begin_epoch(next, mark.life);
+        tx.ledger.state.feed_mut().begin_epoch(next, mark.epoch);
     }
     Ok(())
 }
@@ -164,17 +174,17 @@ pub(crate) fn set_webhook(
         return Err(Rejection::BadRequest("there is no such event yet".to_owned()).into());
     }
     let on_same_queue = existing.filter(|existing| existing.settings.user == settings.user);
-    let (taken, next, life) = match (after, on_same_queue) {
+    let (taken, next, epoch) = match (after, on_same_queue) {
         (Some(after), _) => (after, after, 0),
-        (None, Some(existing)) => (existing.taken, existing.next, existing.life),
+        (None, Some(existing)) => (existing.taken, existing.next, existing.epoch),
         (None, None) => (tail, tail, 0),
     };
     let created_at_ms = existing.map_or(tx.now_ms(), |existing| existing.created_at_ms);
-    let enables_feed = feed.kept.is_none() && settings.user.is_none();
+    let enables_feed = feed.retention_limits.is_none() && settings.user.is_none();
     let feed = tx.ledger.state.feed_mut();
-    feed.webhooks.insert(id, Webhook { settings, created_at_ms, taken, next, life });
+    feed.webhooks.insert(id, Webhook { settings, created_at_ms, taken, next, epoch });
     if enables_feed {
-        apply_retention(tx, Some(FeedKept::default()))?;
+        apply_retention(tx, Some(FeedLimits::default()))?;
     }
     Ok(Reply::Done)
 }
@@ -226,9 +236,9 @@ pub(crate) fn deliver(
         return Err(Rejection::BadRequest("the webhook is elsewhere".to_owned()).into());
     }
     let replying_bot = hook.settings.user.clone().zip((taken > hook.taken).then_some(hook.taken));
-    let epoch = tx.ledger.state.mark().map_or(0, |mark| mark.life);
+    let epoch = tx.ledger.state.mark().map_or(0, |mark| mark.epoch);
     if let Some(hook) = tx.ledger.state.feed_mut().webhooks.get_mut(id).filter(|_| !is_repeated) {
-        (hook.taken, hook.next, hook.life) = (taken, next, epoch);
+        (hook.taken, hook.next, hook.epoch) = (taken, next, epoch);
     }
     Ok(replying_bot)
 }
@@ -255,7 +265,7 @@ fn queue_record(tx: &Tx<'_>, owner: &UserId) -> Result<UserRecord, Fault> {
 
 /// Loads the feed's queue into the active generation, if there is a feed, so that events can be appended.
 pub(crate) fn load_feed_queue(tx: &mut Tx<'_>) -> Result<(), Fault> {
-    let is_enabled = tx.ledger.state.feed.kept.is_some();
+    let is_enabled = tx.ledger.state.feed.retention_limits.is_some();
     if is_enabled != tx.hot.active.feed.is_some() {
         let slot = if is_enabled { Some(tx.user_slot(&UserId::feed())?) } else { None };
         tx.write(|to| to.active.feed = slot);
@@ -265,16 +275,16 @@ pub(crate) fn load_feed_queue(tx: &mut Tx<'_>) -> Result<(), Fault> {
 
 /// Trims one batch of events past the feed's retention, once a full batch is due.
 pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
-    if tx.ledger.state.feed.kept.is_none() && tx.ledger.state.feed.samples.is_empty() {
+    if tx.ledger.state.feed.retention_limits.is_none() && tx.ledger.state.feed.samples.is_empty() {
         return Ok(());
     }
     let (owner, now_ms) = (UserId::feed(), tx.ledger.state.settled_ms());
     let record = queue_record(tx, &owner)?;
     let feed = &tx.ledger.state.feed;
     let first = feed.first_kept(record, now_ms).min(record.head + TRIM_STEP);
-    if first == record.head + TRIM_STEP || feed.kept.is_none() && first > record.head {
+    if first == record.head + TRIM_STEP || feed.retention_limits.is_none() && first > record.head {
         trim::remove_before(tx, &owner, record.head, first)?;
-    } else if feed.kept.is_none() && tx.before(version::CONDITIONS) {
+    } else if feed.retention_limits.is_none() && tx.before(version::CONDITIONS) {
         tx.ledger.state.feed_mut().samples.clear();
     }
     if tx.ledger.state.feed.is_sample_due(now_ms) {

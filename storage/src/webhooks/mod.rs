@@ -8,5 +8,5 @@ pub use self::limits::{
     FEED_MARKS, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS,
 };
 pub use self::model::{
-    FeedKept, FeedStatus, PAUSED_BY_RESTORE, Webhook, WebhookSettings, event_id,
+    FeedLimits, FeedStatus, PAUSED_BY_RESTORE, Webhook, WebhookSettings, event_id,
 };

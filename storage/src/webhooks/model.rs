@@ -6,14 +6,14 @@ use crate::model::{UserId, WebhookId};
 
 /// The feed's limits, by age and by count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FeedKept {
+pub struct FeedLimits {
     /// How long, in milliseconds.
     pub ms: u64,
     /// How many events.
     pub events: u64,
 }
 
-impl Default for FeedKept {
+impl Default for FeedLimits {
     /// A week, and ten million events.
     fn default() -> Self {
         Self { ms: 7 * 24 * 60 * 60 * 1_000, events: 10_000_000 }
@@ -57,24 +57,24 @@ pub struct Webhook {
     /// The last event of the call in flight, fixed across retries; equal to `taken` between calls.
     pub next: u64,
     /// The epoch in which that call was begun.
-    pub life: u64,
+    pub epoch: u64,
 }
 
 /// The feed's public status.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FeedStatus {
     /// The feed's retention; `None` without a feed.
-    pub kept: Option<FeedKept>,
+    pub retention_limits: Option<FeedLimits>,
     /// The webhooks, in the order of their names.
     pub webhooks: Vec<(WebhookId, Webhook)>,
     /// The first event of each epoch, with the epoch's ID, ascending.
-    pub lives: Vec<(u64, u64)>,
+    pub epochs: Vec<(u64, u64)>,
 }
 
 impl FeedStatus {
     /// An event ID that stays unique even after a restore.
     pub fn event_id(&self, seq: u64) -> String {
-        let epoch = self.lives.iter().rev().find(|(first, _)| *first <= seq);
+        let epoch = self.epochs.iter().rev().find(|(first, _)| *first <= seq);
         event_id(epoch.map_or(0, |(_, epoch)| *epoch), seq)
     }
 }

@@ -26,7 +26,7 @@ use roost_storage::relations::{Contact, RelationUpdate};
 use roost_storage::retention::{EvictStep, Eviction, Retention, Shortage};
 use roost_storage::store::MetadataKey;
 use roost_storage::users::{Erasing, Trace};
-use roost_storage::webhooks::FeedKept;
+use roost_storage::webhooks::FeedLimits;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -108,11 +108,11 @@ fn commands(vectors: &mut Vectors) {
             Read in Retired: Command::Retired(Retired::Read { user: user("bob"), conversation: group(), seq: 41 }),
             RemoveDevice: Command::RemoveDevice { user: user("bob"), device: device() },
             Expire: Command::Expire { conversation: group(), first: 7, last: 300 },
-            Rules: Command::Rules { version: 2 },
+            Activate: Command::Activate { version: 2 },
             Clock: Command::Clock { shared: true, ran_ms: 60_000 },
-            Life: Command::Life { id: 0x0102_0304_0506_0708 },
+            BeginEpoch: Command::BeginEpoch { id: 0x0102_0304_0506_0708 },
             RetireNode: Command::RetireNode { node: 3 },
-            Feed: Command::Feed { kept: Some(FeedKept { ms: 60_000, events: 300 }) },
+            Feed: Command::Feed { retention_limits: Some(FeedLimits { ms: 60_000, events: 300 }) },
             SetWebhook: Command::SetWebhook { id: webhook(), settings: settings(), after: Some(7) },
             RemoveWebhook: Command::RemoveWebhook { id: webhook() },
             Deliver in Retired: Command::Retired(Retired::Deliver {
@@ -121,7 +121,7 @@ fn commands(vectors: &mut Vectors) {
                 next: 300,
                 answers: vec![answer()]
             }),
-            Note: Command::Note {
+            SetMetadata: Command::SetMetadata {
                 about: MetadataKey::Device(user("bob"), device()),
                 value: Some(Bytes::from_static(b"ho")),
             },
@@ -130,7 +130,7 @@ fn commands(vectors: &mut Vectors) {
                 client_id: client_id(),
                 attempt: Attempt(1),
                 asked: Some([0xee; 16]),
-                wanted: PostRequest::Edit {
+                payload: PostRequest::Edit {
                     conversation: group(),
                     seq: 7,
                     body: Bytes::from_static(b"ho"),
@@ -147,7 +147,7 @@ fn commands(vectors: &mut Vectors) {
                 actor: Actor::Admin,
                 conversation: group(),
                 version: Some(3),
-                wanted: ConversationUpdate {
+                payload: ConversationUpdate {
                     name: Some("Lunch".into()),
                     picture: Some("https://a/b".into()),
                     data: Some([("color".into(), "red".into())].into()),
@@ -163,7 +163,7 @@ fn commands(vectors: &mut Vectors) {
             Relate: Command::Relate {
                 user: user("alice"),
                 other: user("bob"),
-                wanted: RelationUpdate {
+                payload: RelationUpdate {
                     contact: Some(true),
                     text: Some("hi".into()),
                     remark: None,
@@ -174,7 +174,7 @@ fn commands(vectors: &mut Vectors) {
                 actor: Actor::Admin,
                 conversation: group(),
                 user: user("bob"),
-                wanted: MuteOrBan::Muted { until_ms: 1_760_000_000_000 },
+                payload: MuteOrBan::Muted { until_ms: 1_760_000_000_000 },
             },
             Pin: Command::Pin { actor: Actor::Admin, conversation: group(), seq: 7, on: true },
             Trim in Retired: Command::Retired(Retired::Trim { user: user("bob"), head: 300 }),
@@ -202,10 +202,10 @@ fn commands(vectors: &mut Vectors) {
                 .into(),
                 done: true,
             }),
-            Wish: Command::Wish {
+            SetPreferences: Command::SetPreferences {
                 user: user("bob"),
                 conversation: group(),
-                wanted: PreferencesUpdate {
+                payload: PreferencesUpdate {
                     notifications: Some(false),
                     pinned: Some(true),
                     hidden: None,
@@ -286,12 +286,12 @@ fn commands(vectors: &mut Vectors) {
         vectors,
         Condition {
             Settings: Condition::Settings(300),
-            Note: Condition::Note {
+            Metadata: Condition::Metadata {
                 about: MetadataKey::Queues,
                 value: Some(Bytes::from_static(b"ho"))
             },
             Webhook: Condition::Webhook { id: webhook(), settings: Some(Box::new(settings())) },
-            Feed: Condition::Feed(Some(FeedKept { ms: 60_000, events: 300 })),
+            Feed: Condition::Feed(Some(FeedLimits { ms: 60_000, events: 300 })),
             Grounds: records::grounds(),
         }
     );

@@ -129,7 +129,10 @@ fn the_store_matches_the_model_with_stops_and_reports_of_former_members() {
             for _ in 0..4 {
                 plan.writes_of(&kinds, 25);
                 plan.take(Step::Check);
-                plan.writes_of(&[Kind::Retain, Kind::Release, Kind::DeleteUser, Kind::Wish], 1);
+                plan.writes_of(
+                    &[Kind::Retain, Kind::Release, Kind::DeleteUser, Kind::SetPreferences],
+                    1,
+                );
                 plan.mix(3);
                 plan.job();
             }
@@ -171,18 +174,30 @@ fn the_store_matches_the_model_with_deletion_expiry_and_restores_during_imports(
 #[test]
 fn the_store_matches_the_model_with_threads_reports_and_names() {
     use Kind::{
-        Amend, Create, CreateConversation, Describe, Join, Leave, Note, Post, Report, Revise, Seen,
-        Wish,
+        Amend, Create, CreateConversation, Describe, Join, Leave, Post, Report, Revise, Seen,
+        SetMetadata, SetPreferences,
     };
     let kinds = [
-        Post, Post, Post, Post, Amend, Amend, Revise, Report, Create, Describe, Join, Leave, Wish,
+        Post,
+        Post,
+        Post,
+        Post,
+        Amend,
+        Amend,
+        Revise,
+        Report,
+        Create,
+        Describe,
+        Join,
+        Leave,
+        SetPreferences,
         Seen,
     ];
     cases(
         30,
         |case| if case % 10 < 2 { rotating_medium(1 + case % 2) } else { &[Medium::Memory] },
         |plan| {
-            plan.writes_of(&[CreateConversation, Describe, Note, Note], 8);
+            plan.writes_of(&[CreateConversation, Describe, SetMetadata, SetMetadata], 8);
             plan.upgrade();
             plan.take(Step::Check);
             plan.run(Job::Names);

@@ -1,7 +1,5 @@
 //! Simulates years of chat with retention, expiry, recalls and deletions, on a node's maintenance schedule. Checks
 //! bounds on peak disk use, and that deleted text leaves the files.
-//!
-//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
@@ -17,7 +15,7 @@ use roost_storage::engine::fjall::testing::BlobEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::model::LogPosition;
 use roost_storage::retention::erasure::{Obstacle, Setting, Stage};
-use roost_storage::retention::{EXPIRED_KEPT_MS, Kept};
+use roost_storage::retention::{EXPIRED_KEPT_MS, RetentionLimits};
 use roost_storage::store::{Chore, LogTail, MetadataKey, NEWEST_VERSION, Schedule, Store};
 
 use crate::erasure::{due_deletions, due_trims, mark, marks_in, retain_for, with_lifetime};
@@ -279,8 +277,11 @@ fn simulate(
     let (mut node, setting) =
         (SimulatedNode::new(folder.path(), is_old_release), Setting::default());
     node.run(activate_version(NEWEST_VERSION));
-    let queues = Kept { items: None, ms: Some(retention_days * DAY) };
-    node.run(Command::Note { about: MetadataKey::Queues, value: Some(queues.note()) });
+    let queues = RetentionLimits { items: None, ms: Some(retention_days * DAY) };
+    node.run(Command::SetMetadata {
+        about: MetadataKey::Queues,
+        value: Some(queues.to_metadata()),
+    });
     let (mut groups, mut erased_ms) = (Vec::new(), node.now_ms);
     for (number, day) in (1..).zip(days) {
         let end_ms = node.now_ms + DAY;

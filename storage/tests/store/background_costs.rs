@@ -3,8 +3,6 @@
 //!
 //! Each scenario runs at a size that fills a step, and at four times that, with the shipped thresholds. All of the leader's
 //! jobs then run to their end. The cost is the number of records read.
-//!
-//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use roost_storage::Fault;
 use roost_storage::command::{Actor, Command, Retired};
@@ -12,7 +10,8 @@ use roost_storage::files::FileSearch;
 use roost_storage::limits::GARBAGE_PER_ENTRY;
 use roost_storage::members::{MAX_MEMBERS_TOLD_OF_CHANGES, Role};
 use roost_storage::retention::{
-    EvictStep, ExpirySearch, Kept, RELEASE_STEP, ReleaseSearch, Retention, TRIM_STEP, TrimSearch,
+    EvictStep, ExpirySearch, RELEASE_STEP, ReleaseSearch, Retention, RetentionLimits, TRIM_STEP,
+    TrimSearch,
 };
 use roost_storage::store::{MetadataKey, NEWEST_VERSION, View};
 use roost_storage::streams::StreamSearch;
@@ -243,9 +242,9 @@ fn trimming_by_age_does_not_scan_the_whole_queue() {
             join_and_leave.into_iter().cycle().take(size).chain([send("ann", GROUP, "1", "hi")]),
         );
     };
-    let limit = Command::Note {
+    let limit = Command::SetMetadata {
         about: MetadataKey::Queues,
-        value: Some(Kept { items: None, ms: Some(5) }.note()),
+        value: Some(RetentionLimits { items: None, ms: Some(5) }.to_metadata()),
     };
     let after = assert_bounded_cost(4 * TRIM_STEP as usize, fill, &[limit]);
     assert_eq!(

@@ -1,6 +1,4 @@
 //! Conditional commands: compare-and-set on metadata, webhooks, the feed and the settings version.
-//!
-//! Terminology: `Command::Note` sets a metadata record.
 
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
@@ -8,7 +6,7 @@ use roost_storage::command::{Command, Condition, Rejection, Reply};
 use roost_storage::limits::MAX_ENTRY_BYTES;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
-use roost_storage::webhooks::{FeedKept, WebhookSettings};
+use roost_storage::webhooks::{FeedLimits, WebhookSettings};
 
 use crate::support::*;
 
@@ -23,11 +21,11 @@ fn keys() -> MetadataKey {
 }
 
 fn set(about: MetadataKey, value: Option<&'static str>) -> Command {
-    Command::Note { about, value: value.map(Bytes::from) }
+    Command::SetMetadata { about, value: value.map(Bytes::from) }
 }
 
 fn swap(from: Option<&'static str>, to: Option<&'static str>) -> Command {
-    set(keys(), to).only_if(Condition::Note { about: keys(), value: from.map(Bytes::from) })
+    set(keys(), to).only_if(Condition::Metadata { about: keys(), value: from.map(Bytes::from) })
 }
 
 #[test]
@@ -78,8 +76,8 @@ fn a_webhook_and_the_feed_change_only_from_what_was_read() {
         let condition = Condition::Webhook { id: id(), settings: from.map(settings).map(Box::new) };
         Command::SetWebhook { id: id(), settings: settings(to), after: None }.only_if(condition)
     };
-    let kept = Some(FeedKept { ms: 60_000, events: 7 });
-    let begin = Command::Feed { kept }.only_if(Condition::Feed(None));
+    let retention_limits = Some(FeedLimits { ms: 60_000, events: 7 });
+    let begin = Command::Feed { retention_limits }.only_if(Condition::Feed(None));
     assert_eq!(node.run(begin.clone()), Ok(Reply::Done));
     assert_eq!(node.run(begin), Err(Rejection::Changed));
     assert_eq!(node.run(swap(None, "a")), Ok(Reply::Done));

@@ -1,7 +1,5 @@
 //! Records read by common queries, at one size and at ten times that: in memory, after a checkpoint, and after a
 //! restart. The first request after a start builds its summary (decision 9); those that follow are measured.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::Fault;
 use roost_storage::command::{Attempt, Command};
@@ -143,7 +141,7 @@ fn history_and_the_list_pass_over_ended_messages() {
             client_id: client_id(&n.to_string()),
             attempt: Attempt(1),
             asked: None,
-            wanted: PostRequest::Message {
+            payload: PostRequest::Message {
                 target: Target::Conversation(conversation(&id)),
                 body: "goes".into(),
                 content_type: None,

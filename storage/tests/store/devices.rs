@@ -107,7 +107,7 @@ fn a_device_with_a_push_token_is_evicted_last() {
     for (active, is_kept) in [(version::NOTIFIED_DEVICES - 1, false), (version::NEWEST, true)] {
         let mut node = Node::new();
         let about = roost_storage::store::MetadataKey::Device(user("bob"), device("phone"));
-        let token = Command::Note { about, value: Some("token".into()) };
+        let token = Command::SetMetadata { about, value: Some("token".into()) };
         node.apply_at(0, vec![activate_version(active), register("bob", "phone"), token]);
         for n in 1..=2 * MAX_DEVICES_PER_USER as u64 {
             node.run_at(n, register("bob", &n.to_string())).unwrap();

@@ -1,6 +1,4 @@
 //! The lists of all users and conversations: after an upgrade, across tiers, and past many that were deleted.
-//!
-//! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::conversations::{ConversationUpdate, LISTED_PER_PAGE, Listing, Prefix};
@@ -13,13 +11,13 @@ use crate::support::*;
 
 fn name_user(node: &mut Node, who: &str, name: &str) {
     let value = Some(format!(r#"{{"name":"{name}"}}"#).into());
-    node.run(Command::Note { about: MetadataKey::User(user(who)), value }).unwrap();
+    node.run(Command::SetMetadata { about: MetadataKey::User(user(who)), value }).unwrap();
 }
 
 fn name_group(node: &mut Node, id: &str, name: &str) {
-    let wanted = ConversationUpdate { name: Some(name.into()), ..ConversationUpdate::default() };
+    let payload = ConversationUpdate { name: Some(name.into()), ..ConversationUpdate::default() };
     let (actor, conversation) = (Actor::Admin, conversation(id));
-    node.run(Command::Retired(Retired::Describe { actor, conversation, version: None, wanted }))
+    node.run(Command::Retired(Retired::Describe { actor, conversation, version: None, payload }))
         .unwrap();
 }
 

@@ -1,14 +1,12 @@
 //! Tests that retention (deleting old messages, trimming queues and expiry) stays correct when writes arrive between its
 //! steps, or between a scan and the commands that it proposes.
-//!
-//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use roost_storage::command::{Actor, Command, Reply, Retired};
 use roost_storage::limits::MAX_TRIMS;
 use roost_storage::messages::HistoryRange;
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::retention::{
-    EXPIRED_KEPT_MS, ExpirySearch, Kept, ReleaseSearch, Retention, TRIM_STEP, TrimSearch,
+    EXPIRED_KEPT_MS, ExpirySearch, ReleaseSearch, Retention, RetentionLimits, TRIM_STEP, TrimSearch,
 };
 use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 use roost_storage::version;
@@ -32,7 +30,7 @@ fn set_retention(id: &str, retention: Retention) -> Command {
 }
 
 fn set_queue_limits(about: MetadataKey, items: Option<u64>, ms: Option<u64>) -> Command {
-    Command::Note { about, value: Some(Kept { items, ms }.note()) }
+    Command::SetMetadata { about, value: Some(RetentionLimits { items, ms }.to_metadata()) }
 }
 
 fn set_webhook(name: &str, bot_user: Option<&str>, paused: bool, after: Option<u64>) -> Command {
@@ -268,7 +266,7 @@ fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
 #[test]
 fn a_queue_limit_that_is_lifted_after_the_search_trims_nothing() {
     let lifted = [
-        Command::Note { about: MetadataKey::Queues, value: None },
+        Command::SetMetadata { about: MetadataKey::Queues, value: None },
         set_queue_limits(MetadataKey::Queues, Some(100), Some(100 * DAY)),
         set_queue_limits(MetadataKey::Queue(user("bob")), None, None),
     ];
@@ -309,8 +307,8 @@ fn queue_items_of_purged_messages_are_trimmed_by_their_own_age() {
         }
         let commands = scan_queues(&node, day * DAY);
         propose(&mut node, day * DAY, commands);
-        let kept = day.min(before + day + 1 - queue_head(&node, "bob"));
-        assert!((day.min(16)..=18).contains(&kept), "{kept} messages on day {day}");
+        let retained = day.min(before + day + 1 - queue_head(&node, "bob"));
+        assert!((day.min(16)..=18).contains(&retained), "{retained} messages on day {day}");
     }
     assert_integrity(&node);
 }
@@ -337,11 +335,15 @@ fn a_dry_run_counts_what_the_setting_then_deletes() {
     node.run(set_retention(&id, week)).unwrap();
     assert_eq!((visible_seqs(&node, &id).len(), count(&node, UNTIL_DELIVERED)), (7, Some(1)));
 
-    let kept = Kept { items: None, ms: Some(2 * DAY) };
+    let retention_limits = RetentionLimits { items: None, ms: Some(2 * DAY) };
     node.run(set_queue_limits(MetadataKey::Queue(user("alice")), None, None)).unwrap();
     let mut search = TrimSearch::default();
-    let counts = node.store.view(|view| view.would_trim_next(&mut search, kept, now_ms)).unwrap();
-    node.run(set_queue_limits(MetadataKey::Queues, kept.items, kept.ms)).unwrap();
+    let counts = node
+        .store
+        .view(|view| view.would_trim_next(&mut search, retention_limits, now_ms))
+        .unwrap();
+    node.run(set_queue_limits(MetadataKey::Queues, retention_limits.items, retention_limits.ms))
+        .unwrap();
     let commands = scan_queues(&node, now_ms);
     propose(&mut node, now_ms, commands);
     assert_eq!((counts, queue_head(&node, "bob"), queue_head(&node, "alice")), (vec![9], 10, 1));

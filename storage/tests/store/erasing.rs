@@ -1,6 +1,4 @@
 //! User deletion: the records and messages that remain.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Rejection, Reply, Retired};
 use roost_storage::messages::HistoryRange;
@@ -29,8 +27,8 @@ pub(crate) fn delete_user(node: &mut Node, who: &str, keeps_messages: bool) {
 }
 
 fn request_contact(who: &str, other: &str) -> Command {
-    let wanted = RelationUpdate { contact: Some(true), ..RelationUpdate::default() };
-    Command::Relate { user: user(who), other: user(other), wanted }
+    let payload = RelationUpdate { contact: Some(true), ..RelationUpdate::default() };
+    Command::Relate { user: user(who), other: user(other), payload }
 }
 
 /// The sender and body of each visible message.

@@ -1,6 +1,4 @@
 //! The event feed: creation, trimming and webhook cursors.
-//!
-//! Terminology: `Command::Life` begins an epoch.
 
 use bytes::Bytes;
 use roost_storage::bots::{Answer, MAX_ANSWERS};
@@ -12,7 +10,7 @@ use roost_storage::queues::{ItemContent, QueueBounds};
 use roost_storage::retention::TRIM_STEP;
 use roost_storage::store::{NEWEST_VERSION, StoreOptions};
 use roost_storage::version;
-use roost_storage::webhooks::{FeedKept, WebhookSettings};
+use roost_storage::webhooks::{FeedLimits, WebhookSettings};
 use std::sync::Arc;
 
 use crate::support::*;
@@ -24,7 +22,7 @@ fn upgrade(node: &mut Node) {
 }
 
 fn enable_feed(ms: u64, events: u64) -> Command {
-    Command::Feed { kept: Some(FeedKept { ms, events }) }
+    Command::Feed { retention_limits: Some(FeedLimits { ms, events }) }
 }
 
 fn bounds(node: &Node) -> QueueBounds {
@@ -105,7 +103,7 @@ fn the_feed_is_trimmed_by_age_and_emptied_when_disabled() {
     assert!(head > 20_000 && tail - head > 29_000, "{head} to {tail}");
     assert_integrity(&node);
 
-    node.run(Command::Feed { kept: None }).unwrap();
+    node.run(Command::Feed { retention_limits: None }).unwrap();
     for _ in 0..20 {
         advance(&mut node, 1);
     }
@@ -122,7 +120,7 @@ fn the_feed_is_trimmed_by_age_and_emptied_when_disabled() {
 fn a_feed_that_ended_is_emptied_and_counts_as_no_user() {
     let mut node = Node::new();
     upgrade(&mut node);
-    let ends = Command::Feed { kept: None };
+    let ends = Command::Feed { retention_limits: None };
     node.apply_at(1, vec![enable_feed(HOUR, 10), group("alice", &["bob"], "g"), ends]);
     node.apply_at(2, Vec::new());
     let QueueBounds { head, tail } = bounds(&node);
@@ -188,7 +186,7 @@ fn a_webhook_resumes_at_its_cursor_under_any_leader() {
     node.run(set_webhook("shop", Some(2))).unwrap();
     assert_eq!(node.store.feed().webhooks[0].1.taken, 2);
     assert!(node.run(set_webhook("shop", Some(99))).is_err());
-    assert!(node.run(Command::Feed { kept: None }).is_err(), "webhooks need the feed");
+    assert!(node.run(Command::Feed { retention_limits: None }).is_err(), "webhooks need the feed");
     node.reopen();
     assert_eq!(node.store.feed().webhooks.len(), 1);
     assert_eq!(node.run(Command::RemoveWebhook { id: id("shop") }), Ok(Reply::Deleted));
@@ -200,16 +198,16 @@ fn a_webhook_resumes_at_its_cursor_under_any_leader() {
 fn a_bots_reply_is_sent_once_despite_retries() {
     let mut node = Node::new();
     upgrade(&mut node);
-    node.run(Command::Life { id: 7 }).unwrap();
+    node.run(Command::BeginEpoch { id: 7 }).unwrap();
     node.run(group("alice", &["bot"], "g")).unwrap();
     let settings = WebhookSettings { user: Some(user("bot")), ..webhook_settings("http://a") };
     node.run(Command::SetWebhook { id: id("bot"), settings, after: None }).unwrap();
-    assert_eq!(node.store.feed().kept, None, "a bot needs no feed");
+    assert_eq!(node.store.feed().retention_limits, None, "a bot needs no feed");
     let start = node.store.queue_bounds(&user("bot")).unwrap().tail;
     node.run(send("alice", "g-0-1", "1", "hi")).unwrap();
     node.run(send("alice", "g-0-1", "2", "hi")).unwrap();
     node.run(deliver("bot", start, start + 1, &[])).unwrap();
-    assert_eq!(node.store.feed().webhooks[0].1.life, 7, "the call records its epoch");
+    assert_eq!(node.store.feed().webhooks[0].1.epoch, 7, "the call records its epoch");
     let messages = |node: &Node| node.store.counts().messages;
     assert_eq!(messages(&node), 2);
 

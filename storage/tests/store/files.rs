@@ -1,6 +1,4 @@
 //! File garbage collection: timing and scan costs.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Attempt, Command, Rejection, Retired};
 use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, Stage};
@@ -187,7 +185,7 @@ fn send_files(node: &mut Node, numbers: std::ops::Range<u32>) {
             files: Files::Asked(vec![FileRef { id: id(number), from: None }]),
             ..Extras::default()
         };
-        let wanted = PostRequest::Message {
+        let payload = PostRequest::Message {
             target: Target::User(user("bob")),
             body: "a".into(),
             content_type: None,
@@ -202,7 +200,7 @@ fn send_files(node: &mut Node, numbers: std::ops::Range<u32>) {
                 client_id,
                 attempt: Attempt(0),
                 asked: None,
-                wanted,
+                payload,
             },
         )
         .unwrap();

@@ -1,10 +1,8 @@
-//! Tests metadata records (`Command::Note`), and retries of requests that the message filter rewrote.
-//!
-//! Terminology: `wanted` is a command's payload.
+//! Tests metadata records (`Command::SetMetadata`), and retries of requests that the message filter rewrote.
 
 use bytes::Bytes;
 use roost_storage::command::{Attempt, Command, Effect, Rejection, Reply};
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::messages::{Extras, HistoryRange, PostRequest};
 use roost_storage::settings::MAX_SETTINGS;
 use roost_storage::store::MetadataKey;
@@ -18,7 +16,7 @@ fn setting(name: &str) -> MetadataKey {
 
 fn set_metadata(key: &MetadataKey, value: &str) -> Command {
     let value = (!value.is_empty()).then(|| Bytes::copy_from_slice(value.as_bytes()));
-    Command::Note { about: key.clone(), value }
+    Command::SetMetadata { about: key.clone(), value }
 }
 
 fn read(node: &Node, key: &MetadataKey) -> Option<Bytes> {
@@ -57,7 +55,7 @@ fn a_metadata_record_is_deleted_with_its_subject() {
 fn notes_are_bounded() {
     let mut node = Node::new();
     node.run(activate_version(version::METADATA)).unwrap();
-    let long = "x".repeat(MAX_NOTE_BYTES + 1);
+    let long = "x".repeat(MAX_METADATA_BYTES + 1);
     assert!(matches!(node.run(set_metadata(&setting("a"), &long)), Err(Rejection::TooLarge(_))));
     for n in 0..MAX_SETTINGS {
         node.run(set_metadata(&setting(&format!("s{n}")), "on")).unwrap();
@@ -104,7 +102,7 @@ fn retry_a_rewritten_send(version: u32) {
             client_id,
             attempt: Attempt(attempt),
             asked: asked.fingerprint(),
-            wanted: PostRequest::Message {
+            payload: PostRequest::Message {
                 target,
                 body: Bytes::from_static(body.as_bytes()),
                 content_type: None,
@@ -133,7 +131,7 @@ fn retry_a_rewritten_send(version: u32) {
         client_id: client_id("e"),
         attempt: Attempt(1),
         asked: edit.fingerprint(),
-        wanted: PostRequest::Edit { conversation, seq: 1, body: Bytes::from_static(b"....") },
+        payload: PostRequest::Edit { conversation, seq: 1, body: Bytes::from_static(b"....") },
     };
     let done = node.run(changed).unwrap();
     assert_eq!(node.run(edit).unwrap(), done);

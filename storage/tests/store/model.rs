@@ -2,9 +2,6 @@
 //!
 //! It is written from the commands' specifications, and shares only types with the store. It is deliberately simple:
 //! each queue holds every reference, and expiry is only a time comparison.
-//!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `Command::Note`
-//! sets a metadata record; `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
 mod batches;
 mod bucket;
@@ -240,9 +237,9 @@ impl Model {
                     Outgoing { target, body, content_type, ttl_ms, extras: Extras::default() };
                 self.send(sender, client_id, attempt, message, None)
             }
-            Command::Post { user, client_id, attempt, asked, wanted } => {
+            Command::Post { user, client_id, attempt, asked, payload } => {
                 self.metadata.require_supported()?;
-                match wanted {
+                match payload {
                     PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
                         let message = Outgoing { target, body, content_type, ttl_ms, extras };
                         self.send(user, client_id, attempt, message, asked)
@@ -253,9 +250,9 @@ impl Model {
                     }
                 }
             }
-            Command::Retired(Retired::Describe { actor, conversation, version, wanted }) => {
+            Command::Retired(Retired::Describe { actor, conversation, version, payload }) => {
                 self.metadata.require_supported()?;
-                self.describe(&actor, &conversation, version, wanted, &Default::default())
+                self.describe(&actor, &conversation, version, payload, &Default::default())
             }
             Command::SetRole { actor, conversation, user, role } => {
                 self.metadata.require_supported()?;
@@ -265,22 +262,22 @@ impl Model {
                 self.metadata.require_supported()?;
                 self.react(&user, &conversation, seq, &reaction, on)
             }
-            Command::Relate { user, other, wanted } => {
+            Command::Relate { user, other, payload } => {
                 self.metadata.require_supported()?;
                 self.check_exist([&user, &other])?;
-                self.relate(&user, &other, wanted)
+                self.relate(&user, &other, payload)
             }
-            Command::Restrain { actor, conversation, user, wanted } => {
+            Command::Restrain { actor, conversation, user, payload } => {
                 self.metadata.require_supported()?;
-                self.mute_or_ban(&actor, &conversation, &user, wanted)
+                self.mute_or_ban(&actor, &conversation, &user, payload)
             }
             Command::Pin { actor, conversation, seq, on } => {
                 self.metadata.require_supported()?;
                 self.pin(&actor, &conversation, seq, on)
             }
-            Command::Wish { user, conversation, wanted } => {
+            Command::SetPreferences { user, conversation, payload } => {
                 self.metadata.require_supported()?;
-                self.update_preferences(&user, &conversation, wanted)
+                self.update_preferences(&user, &conversation, payload)
             }
             Command::CreateConversation {
                 owner,
@@ -307,8 +304,8 @@ impl Model {
             }
             Command::EndStreaming(end) => self.amend(VersionedEdit::new(*end)),
             Command::ReportMessage(report) => self.report_message(&report),
-            Command::PostKeepingUnread { user, client_id, attempt, asked, wanted } => {
-                self.post_keeping_unread(Command::Post { user, client_id, attempt, asked, wanted })
+            Command::PostKeepingUnread { user, client_id, attempt, asked, payload } => {
+                self.post_keeping_unread(Command::Post { user, client_id, attempt, asked, payload })
             }
             Command::Join { user, conversation } => self.join(user, &conversation),
             Command::Report { reporter, subject, reason } => {
@@ -361,7 +358,7 @@ impl Model {
             Command::ReadPrivately { user, conversation, seq } => {
                 self.read(&user, &conversation, seq, true)
             }
-            Command::Rules { version } => {
+            Command::Activate { version } => {
                 self.feed.is_supported |= version >= version::WEBHOOKS;
                 self.metadata.raise_version(version);
                 self.supports_purging |= version >= version::RETENTION;
@@ -385,10 +382,10 @@ impl Model {
                 if version >= version::EPOCHS { self.activate_version_2() } else { Ok(Reply::Done) }
             }
             Command::Clock { shared, ran_ms } => self.apply_clock_report(shared, ran_ms),
-            Command::Life { id: _ } | Command::RetireNode { node: _ } => {
+            Command::BeginEpoch { id: _ } | Command::RetireNode { node: _ } => {
                 self.clocks.ok_if_supported()
             }
-            Command::Feed { kept } => self.set_feed_retention(kept),
+            Command::Feed { retention_limits } => self.set_feed_retention(retention_limits),
             Command::SetWebhook { id, settings, after } => self.set_webhook(id, settings, after),
             Command::RemoveWebhook { id } => self.remove_webhook(&id),
             Command::Retired(Retired::Deliver { id, taken, next, answers }) => {
@@ -419,7 +416,7 @@ impl Model {
                 Ok(Reply::Done)
             }
             Command::If { condition, then } => self.only_if(condition, then.into_command()),
-            Command::Note { about, value } => self.set_metadata(about, value),
+            Command::SetMetadata { about, value } => self.set_metadata(about, value),
             Command::Retain { actor, conversation, retention } => {
                 self.retain(&actor, &conversation, retention)
             }

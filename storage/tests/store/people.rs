@@ -1,6 +1,4 @@
-//! Tests contacts and blocks, member permissions (`Terms`), and per-conversation preferences (`Command::Wish`).
-//!
-//! Terminology: `wanted` is a command's payload.
+//! Tests contacts and blocks, member permissions (`Terms`), and per-conversation preferences (`Command::SetPreferences`).
 
 use roost_storage::command::{Actor, Command, Effect, Rejection, Reply, Retired};
 use roost_storage::conversations::{ConversationUpdate, MAX_PINNED, Terms, Who};
@@ -20,8 +18,8 @@ fn new_node() -> Node {
     node
 }
 
-fn relate(who: &str, other: &str, wanted: RelationUpdate) -> Command {
-    Command::Relate { user: user(who), other: user(other), wanted }
+fn relate(who: &str, other: &str, payload: RelationUpdate) -> Command {
+    Command::Relate { user: user(who), other: user(other), payload }
 }
 
 fn block(who: &str, other: &str, on: bool) -> Command {
@@ -33,9 +31,9 @@ fn contact(who: &str, other: &str, on: bool, text: &str) -> Command {
     relate(who, other, RelationUpdate { contact: Some(on), text, ..RelationUpdate::default() })
 }
 
-fn mute_or_ban(by: &str, target: &str, wanted: MuteOrBan) -> Command {
+fn mute_or_ban(by: &str, target: &str, payload: MuteOrBan) -> Command {
     let (actor, conversation) = (Actor::User(user(by)), conversation("g-0-1"));
-    Command::Restrain { actor, conversation, user: user(target), wanted }
+    Command::Restrain { actor, conversation, user: user(target), payload }
 }
 
 fn set_permissions(terms: Terms) -> Command {
@@ -43,7 +41,7 @@ fn set_permissions(terms: Terms) -> Command {
         actor: Actor::User(user("alice")),
         conversation: conversation("g-0-1"),
         version: None,
-        wanted: ConversationUpdate { terms, ..ConversationUpdate::default() },
+        payload: ConversationUpdate { terms, ..ConversationUpdate::default() },
     })
 }
 
@@ -155,7 +153,7 @@ fn permissions_control_writing_adding_updating_and_history_visibility() {
     let admins = Some(Who::Admins);
     let terms =
         Terms { write: admins, add: admins, change: admins, hides_past: Some(true), is_open: None };
-    let Command::Retired(Retired::Describe { conversation: id, version, wanted, .. }) =
+    let Command::Retired(Retired::Describe { conversation: id, version, payload, .. }) =
         set_permissions(terms)
     else {
         panic!()
@@ -164,7 +162,7 @@ fn permissions_control_writing_adding_updating_and_history_visibility() {
         actor: Actor::User(user("bob")),
         conversation: id,
         version,
-        wanted,
+        payload,
     });
     assert!(matches!(node.run(by_bob), Err(Rejection::Forbidden(_))));
     node.run(set_permissions(terms)).unwrap();
@@ -251,7 +249,10 @@ fn a_retried_conditional_update_reports_success() {
             actor: by("bob"),
             conversation: conversation("g-0-1"),
             version: Some(version),
-            wanted: ConversationUpdate { name: Some(name.into()), ..ConversationUpdate::default() },
+            payload: ConversationUpdate {
+                name: Some(name.into()),
+                ..ConversationUpdate::default()
+            },
         })
     };
     let done = |version, done| Ok(Reply::Described { version, done });
@@ -269,8 +270,11 @@ fn preference_changes_reach_only_the_members_own_devices() {
     let mut node = new_node();
     node.run(group("alice", &["bob"], "g")).unwrap();
     node.run(send("alice", "g-0-1", "1", "hi")).unwrap();
-    let request =
-        |wanted| Command::Wish { user: user("bob"), conversation: conversation("g-0-1"), wanted };
+    let request = |payload| Command::SetPreferences {
+        user: user("bob"),
+        conversation: conversation("g-0-1"),
+        payload,
+    };
     let tails = |node: &Node| [queue_tail(node, "alice"), queue_tail(node, "bob")];
     let before = tails(&node);
     let pinned = PreferencesUpdate {
@@ -286,16 +290,16 @@ fn preference_changes_reach_only_the_members_own_devices() {
             node.store.view(|view| view.conversation_of(&user("bob"), &conversation("g-0-1"), 0));
         summary.unwrap().unwrap()
     };
-    assert_eq!(summary(&node).wishes.unread_at, Some(0));
+    assert_eq!(summary(&node).preferences.unread_at, Some(0));
     node.run(request(PreferencesUpdate { cleared_to: Some(1), ..PreferencesUpdate::default() }))
         .unwrap();
     let cleared = summary(&node);
     assert_eq!((cleared.read, cleared.unread, cleared.last), (1, 0, None));
-    assert!(cleared.wishes.is_pinned);
+    assert!(cleared.preferences.is_pinned);
     assert_eq!(cleared.role, Role::Member);
     node.run(leave("bob", "g-0-1")).unwrap();
     node.run(add(by("alice"), "g-0-1", &["bob"])).unwrap();
-    assert!(!summary(&node).wishes.is_pinned, "rejoining resets preferences");
+    assert!(!summary(&node).preferences.is_pinned, "rejoining resets preferences");
     assert_integrity(&node);
 }
 

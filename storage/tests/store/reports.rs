@@ -1,6 +1,4 @@
 //! Reports: the per-user limit, and expiry.
-//!
-//! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use std::collections::BTreeMap;
 
@@ -91,7 +89,7 @@ fn the_copy_of_the_largest_message_outlasts_its_recall_on_every_engine() {
         node.run(activate_version(NEWEST_VERSION)).unwrap();
         let id = node.group("alice", &["bob"]);
         let data = BTreeMap::from([("d".into(), "x".repeat(MAX_DATA_BYTES - 1).into())]);
-        let wanted = PostRequest::Message {
+        let payload = PostRequest::Message {
             target: Target::Conversation(conversation(&id)),
             body: vec![b'b'; MAX_BODY_BYTES].into(),
             content_type: None,
@@ -99,7 +97,7 @@ fn the_copy_of_the_largest_message_outlasts_its_recall_on_every_engine() {
             extras: Extras { data, ..Extras::default() },
         };
         let (client_id, attempt) = (client_id("m"), Attempt(1));
-        node.run(Command::Post { user: user("alice"), client_id, attempt, asked: None, wanted })
+        node.run(Command::Post { user: user("alice"), client_id, attempt, asked: None, payload })
             .unwrap();
         let subject = Reported::Message(conversation(&id), 1);
         report(&mut node, "bob", subject, &"r".repeat(MAX_REASON_BYTES)).unwrap();
@@ -127,10 +125,10 @@ fn no_metadata_record_of_version_10_names_a_deleted_user() {
     for keeps_messages in [true, false] {
         let (mut node, id) = new_node();
         let value = Some(r#"{"name":"Liddell"}"#.into());
-        node.run(Command::Note { about: MetadataKey::User(user("alice")), value }).unwrap();
+        node.run(Command::SetMetadata { about: MetadataKey::User(user("alice")), value }).unwrap();
         node.run(Command::Seen(users(&["alice", "bob"]))).unwrap();
         node.run(send("alice", &id, "a", "her words")).unwrap();
-        let wanted = PostRequest::Message {
+        let payload = PostRequest::Message {
             target: Target::Conversation(conversation(&id)),
             body: "his reply".into(),
             content_type: None,
@@ -138,7 +136,7 @@ fn no_metadata_record_of_version_10_names_a_deleted_user() {
             extras: Extras { mentions: users(&["alice"]), thread: Some(1), ..Extras::default() },
         };
         let (client_id, attempt) = (client_id("b"), Attempt(1));
-        node.run(Command::Post { user: user("bob"), client_id, attempt, asked: None, wanted })
+        node.run(Command::Post { user: user("bob"), client_id, attempt, asked: None, payload })
             .unwrap();
         for seq in [2, 1] {
             report(&mut node, "carol", Reported::Message(conversation(&id), seq), "").unwrap();

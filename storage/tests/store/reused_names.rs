@@ -1,6 +1,4 @@
 //! A reused user name inherits nothing, and other users lose nothing, even with data from before version 6.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Rejection, Reply, Retired};
 use roost_storage::conversations::ConversationKind;
@@ -24,8 +22,8 @@ fn delete_and_free_name(node: &mut Node, who: &str) {
     node.run(restore(who)).unwrap();
 }
 
-fn relate(who: &str, other: &str, wanted: RelationUpdate) -> Command {
-    Command::Relate { user: user(who), other: user(other), wanted }
+fn relate(who: &str, other: &str, payload: RelationUpdate) -> Command {
+    Command::Relate { user: user(who), other: user(other), payload }
 }
 
 fn block(who: &str, other: &str, on: bool) -> Command {
@@ -37,12 +35,12 @@ fn remark(who: &str, other: &str) -> Command {
 }
 
 fn ban(from: &str, who: &str) -> Command {
-    let wanted = MuteOrBan::Banned { on: true };
+    let payload = MuteOrBan::Banned { on: true };
     Command::Restrain {
         actor: Actor::Admin,
         conversation: conversation(from),
         user: user(who),
-        wanted,
+        payload,
     }
 }
 

@@ -1,6 +1,4 @@
 //! The permissions of version 7, compared with version 6.
-//!
-//! Terminology: `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Rejection, Retired};
 use roost_storage::conversations::{ConversationUpdate, Terms};
@@ -29,13 +27,13 @@ fn with_both_versions(scenario: fn(&mut Node, bool)) {
 }
 
 fn clear_history(who: &str) -> Command {
-    let wanted = PreferencesUpdate { cleared_to: Some(1), ..PreferencesUpdate::default() };
-    Command::Wish { user: user(who), conversation: conversation(GROUP), wanted }
+    let payload = PreferencesUpdate { cleared_to: Some(1), ..PreferencesUpdate::default() };
+    Command::SetPreferences { user: user(who), conversation: conversation(GROUP), payload }
 }
 
 fn reply(who: &str, target: Target, name: &str, to: u64) -> Command {
     let extras = Extras { reply_to: Some(to), ..Extras::default() };
-    let wanted = PostRequest::Message {
+    let payload = PostRequest::Message {
         target,
         body: "re".into(),
         content_type: None,
@@ -43,7 +41,7 @@ fn reply(who: &str, target: Target, name: &str, to: u64) -> Command {
         extras,
     };
     let (user, client_id) = (user(who), client_id(name));
-    Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
+    Command::Post { user, client_id, attempt: Attempt(1), asked: None, payload }
 }
 
 fn react(who: &str, text: &str, on: bool) -> Command {
@@ -71,9 +69,9 @@ fn a_reply_may_name_what_retention_removed_but_not_a_deleted_conversations_messa
 #[test]
 fn a_muted_member_becomes_owner_only_as_a_last_resort() {
     with_both_versions(|node, is_v7| {
-        let (id, wanted) = (conversation(GROUP), MuteOrBan::Muted { until_ms: u64::MAX });
+        let (id, payload) = (conversation(GROUP), MuteOrBan::Muted { until_ms: u64::MAX });
         let (actor, conversation) = (Actor::Admin, id.clone());
-        node.run(Command::Restrain { actor, conversation, user: user("bob"), wanted }).unwrap();
+        node.run(Command::Restrain { actor, conversation, user: user("bob"), payload }).unwrap();
         let owns =
             |node: &Node, who| node.store.members(&id).unwrap()[&user(who)].role == Role::Owner;
         node.run(leave("alice", GROUP)).unwrap();
@@ -122,13 +120,13 @@ fn cleared_history_returns_neither_by_joining_again_nor_by_an_edit() {
 fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
     with_both_versions(|node, _| {
         let terms = Terms { hides_past: Some(true), ..Terms::default() };
-        let wanted = ConversationUpdate { terms, ..ConversationUpdate::default() };
+        let payload = ConversationUpdate { terms, ..ConversationUpdate::default() };
         let (actor, conversation) = (Actor::Admin, conversation(GROUP));
         node.run(Command::Retired(Retired::Describe {
             actor,
             conversation,
             version: None,
-            wanted,
+            payload,
         }))
         .unwrap();
         node.run(leave("bob", GROUP)).unwrap();
@@ -143,8 +141,8 @@ fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
 fn a_command_is_applied_only_while_its_preconditions_hold() {
     with_both_versions(|node, is_v7| {
         let contact = |who: &str, other: &str, on| {
-            let wanted = RelationUpdate { contact: Some(on), ..RelationUpdate::default() };
-            Command::Relate { user: user(who), other: user(other), wanted }
+            let payload = RelationUpdate { contact: Some(on), ..RelationUpdate::default() };
+            Command::Relate { user: user(who), other: user(other), payload }
         };
         node.run(contact("bob", "carol", true)).unwrap();
         node.run(contact("carol", "bob", true)).unwrap();

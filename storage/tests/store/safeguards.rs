@@ -24,8 +24,8 @@ fn unread(node: &Node, who: &str, at: &str) -> (u64, u64) {
     (read, node.store.view(|view| view.unread_in(&who, &at, 1)).unwrap())
 }
 
-fn arrange(who: &str, at: &str, wanted: PreferencesUpdate) -> Command {
-    Command::Wish { user: user(who), conversation: conversation(at), wanted }
+fn arrange(who: &str, at: &str, payload: PreferencesUpdate) -> Command {
+    Command::SetPreferences { user: user(who), conversation: conversation(at), payload }
 }
 
 fn history(node: &Node, at: &str, now_ms: u64) -> Vec<Message> {
@@ -101,7 +101,7 @@ fn a_users_retention_in_a_direct_conversation_covers_only_later_messages() {
 }
 
 fn post_file(who: &str, at: &str, name: &str, file: FileRef) -> Command {
-    let wanted = PostRequest::Message {
+    let payload = PostRequest::Message {
         target: Target::Conversation(conversation(at)),
         body: "".into(),
         content_type: None,
@@ -109,7 +109,7 @@ fn post_file(who: &str, at: &str, name: &str, file: FileRef) -> Command {
         extras: Extras { files: Files::Asked(vec![file]), ..Extras::default() },
     };
     let (user, client_id) = (user(who), client_id(name));
-    Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
+    Command::Post { user, client_id, attempt: Attempt(1), asked: None, payload }
 }
 
 fn reserve_recall(at: &str, who: Allowed) -> Command {

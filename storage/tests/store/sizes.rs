@@ -1,6 +1,4 @@
 //! Maximum-size values survive checkpoints, reopening and snapshots.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,7 +47,7 @@ fn post(to: &str, n: usize, body: usize, data: BTreeMap<CompactString, CompactSt
         client_id: client_id(&format!("{n:MAX_ID_BYTES$}")),
         attempt: Attempt(1),
         asked: None,
-        wanted: PostRequest::Message {
+        payload: PostRequest::Message {
             target: Target::Conversation(conversation(to)),
             body: vec![b'x'; body].into(),
             content_type: Some("t".repeat(MAX_CONTENT_TYPE_BYTES).into()),

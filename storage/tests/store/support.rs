@@ -45,7 +45,7 @@ pub(crate) fn client_id(name: &str) -> ClientId {
 
 /// Activates a state machine version.
 pub(crate) fn activate_version(version: u32) -> Command {
-    Command::Rules { version }
+    Command::Activate { version }
 }
 
 pub(crate) fn send(sender: &str, to: &str, name: &str, body: &str) -> Command {

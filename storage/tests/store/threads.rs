@@ -1,6 +1,4 @@
 //! Threads and streaming messages, where they meet expiry and retention.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Attempt, Command, Outcome, Retired};
 use roost_storage::messages::{
@@ -17,14 +15,14 @@ use crate::support::*;
 /// Sends a message with these extras as alice.
 pub(crate) fn post(node: &mut Node, id: &str, ttl_ms: Option<u64>, extras: Extras) -> Outcome {
     let (target, body) = (Target::Conversation(conversation(id)), "so far".into());
-    let wanted = PostRequest::Message { target, body, content_type: None, ttl_ms, extras };
+    let payload = PostRequest::Message { target, body, content_type: None, ttl_ms, extras };
     let client_id = client_id(&node.log.len().to_string());
     node.run(Command::Post {
         user: user("alice"),
         client_id,
         attempt: Attempt(1),
         asked: None,
-        wanted,
+        payload,
     })
 }
 

@@ -1,6 +1,4 @@
 //! Trimming queues to their limits.
-//!
-//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use std::sync::Arc;
 
@@ -8,7 +6,7 @@ use roost_storage::command::{Command, Rejection, Retired};
 use roost_storage::engine::Engine;
 use roost_storage::messages::HistoryRange;
 use roost_storage::queues::QueueBounds;
-use roost_storage::retention::{Kept, TRIM_STEP, TrimSearch};
+use roost_storage::retention::{RetentionLimits, TRIM_STEP, TrimSearch};
 use roost_storage::store::{MetadataKey, NEWEST_VERSION, StoreOptions};
 use roost_storage::version;
 
@@ -18,7 +16,7 @@ use crate::support::*;
 const DAY: u64 = 24 * 60 * 60 * 1_000;
 
 fn set_queue_limits(about: MetadataKey, items: Option<u64>, ms: Option<u64>) -> Command {
-    Command::Note { about, value: Some(Kept { items, ms }.note()) }
+    Command::SetMetadata { about, value: Some(RetentionLimits { items, ms }.to_metadata()) }
 }
 
 fn new_node() -> Node {
@@ -62,7 +60,7 @@ fn queues_are_unlimited_by_default() {
     assert_eq!(trim(&mut node, 0), 1);
     assert_eq!((bounds(&node, "alice"), bounds(&node, "bob")), ((13, 22), (17, 22)));
 
-    node.run(Command::Note { about: MetadataKey::Queue(user("bob")), value: None }).unwrap();
+    node.run(Command::SetMetadata { about: MetadataKey::Queue(user("bob")), value: None }).unwrap();
     node.run(set_queue_limits(MetadataKey::Queues, Some(1), None)).unwrap();
     assert_eq!(trim(&mut node, 0), 2);
     assert_eq!(node.queue("bob"), [format!("22 {id}#21 bob: ho")]);

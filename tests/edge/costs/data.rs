@@ -55,9 +55,9 @@ pub(super) fn send(sender: UserId, target: Target, ttl_ms: Option<u64>) -> Comma
 fn reply(id: &ConversationId) -> Command {
     let (target, body) = (Target::Conversation(id.clone()), "hi".into());
     let extras = Extras { thread: Some(1), ..Extras::default() };
-    let wanted = PostRequest::Message { target, body, content_type: None, ttl_ms: None, extras };
+    let payload = PostRequest::Message { target, body, content_type: None, ttl_ms: None, extras };
     let (user, client_id) = (user("bob"), unique_id());
-    Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
+    Command::Post { user, client_id, attempt: Attempt(1), asked: None, payload }
 }
 
 /// Bob changes a message of his.
@@ -99,9 +99,9 @@ fn add(id: &ConversationId, members: &[UserId]) -> Vec<Command> {
 }
 
 fn relate(user: &UserId, other: &UserId, blocks: bool) -> Command {
-    let wanted =
+    let payload =
         RelationUpdate { contact: Some(true), blocks: Some(blocks), ..RelationUpdate::default() };
-    Command::Relate { user: user.clone(), other: other.clone(), wanted }
+    Command::Relate { user: user.clone(), other: other.clone(), payload }
 }
 
 /// Fills a fixture, optionally with ten times the base size in one dimension.
@@ -140,8 +140,7 @@ pub(super) async fn fill(fixture: &mut Fixture, larger: Option<Dimension>) {
         device: "phone".parse().unwrap(),
         kind: DeviceKind::App,
     }));
-    // A `Note` command sets or removes the metadata record with the key `about`.
-    commands.extend(users.iter().map(|user| Command::Note {
+    commands.extend(users.iter().map(|user| Command::SetMetadata {
         about: MetadataKey::User(user.clone()),
         value: Some(format!(r#"{{"name":"User {user}"}}"#).into()),
     }));

@@ -76,7 +76,7 @@ pub(super) struct Fixture {
 impl Fixture {
     pub(super) async fn start(larger: Option<Dimension>) -> Self {
         let node = TestNode::start_with(|options| {
-            (options.idle_timeout, options.look_interval) = (NEVER, NEVER);
+            (options.idle_timeout, options.poll_interval) = (NEVER, NEVER);
         })
         .await;
         wait_for_newest_version(&node).await;
@@ -271,11 +271,11 @@ impl Fixture {
     /// Measures a replayed notification with its badge, right after an edit in the archive and after no change of Ann's.
     pub(super) async fn measure_notification(&mut self) -> Cost {
         // Each is an event in the feed, which wakes the webhook.
-        let wanted = RelationUpdate {
+        let payload = RelationUpdate {
             remark: Some(self.measurements.to_string().into()),
             ..RelationUpdate::default()
         };
-        let elsewhere = Command::Relate { user: user("zoe"), other: user("bob"), wanted };
+        let elsewhere = Command::Relate { user: user("zoe"), other: user("bob"), payload };
         let mut cost = Cost::default();
         for (read, event) in cost.iter_mut().zip([self.edit(), elsewhere]) {
             self.measurements += 1;

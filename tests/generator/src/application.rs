@@ -1,7 +1,5 @@
 //! Generates commands for conversation keys, names, threads, streaming messages, open conversations and reports (state
 //! machine version 10).
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +8,7 @@ use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::conversations::{
     Creation, Details, MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, Terms, Who,
 };
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::messages::{
     Amendment, MAX_BODY_BYTES, Progress, Replies, StreamingEnd, Target, Tone,
 };
@@ -106,7 +104,7 @@ impl Generator {
             3 => r#"{"data":{"name":"Ann"}}"#.into(),
             4 | 5 => packed(&name).into(),
             6 => "\u{1}\0\0".into(),
-            _ => self.text(MAX_NOTE_BYTES).into(),
+            _ => self.text(MAX_METADATA_BYTES).into(),
         }
     }
 
@@ -199,10 +197,10 @@ impl Generator {
     }
 
     pub(crate) fn post_keeping_unread(&mut self) -> Command {
-        let Command::Post { user, client_id, attempt, asked, wanted } = self.post() else {
+        let Command::Post { user, client_id, attempt, asked, payload } = self.post() else {
             unreachable!("a post was drawn");
         };
-        Command::PostKeepingUnread { user, client_id, attempt, asked, wanted }
+        Command::PostKeepingUnread { user, client_id, attempt, asked, payload }
     }
 
     /// Generates a join, usually to an open conversation.

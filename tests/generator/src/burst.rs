@@ -1,6 +1,4 @@
 //! Generates bursts: runs of similar commands that exceed a limit, or the batch size of a background job.
-//!
-//! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use bytes::Bytes;
 use roost_storage::command::{Actor, Attempt, Command, Retired};
@@ -262,7 +260,7 @@ impl Generator {
                 actor: Actor::Admin,
                 conversation: conversation(),
                 user: self.fresh("b"),
-                wanted: MuteOrBan::Banned { on: true },
+                payload: MuteOrBan::Banned { on: true },
             })),
             Burst::Relations => {
                 for _ in 0..count {
@@ -270,10 +268,11 @@ impl Generator {
                     all.push(Command::Relate {
                         user: user(),
                         other: self.fresh("r"),
-                        wanted: asks,
+                        payload: asks,
                     });
-                    let wanted = RelationUpdate { blocks: Some(true), ..RelationUpdate::default() };
-                    all.push(Command::Relate { user: self.fresh("r"), other: user(), wanted });
+                    let payload =
+                        RelationUpdate { blocks: Some(true), ..RelationUpdate::default() };
+                    all.push(Command::Relate { user: self.fresh("r"), other: user(), payload });
                 }
             }
             Burst::Webhooks => {
@@ -285,7 +284,7 @@ impl Generator {
             }
             Burst::Settings => {
                 all.extend((0..if self.options.shared { count } else { 0 }).map(|_| {
-                    Command::Note {
+                    Command::SetMetadata {
                         about: MetadataKey::Setting(self.fresh("t")),
                         value: Some(Bytes::from_static(b"on")),
                     }
@@ -374,7 +373,7 @@ impl Generator {
     }
 
     fn full_message(&mut self, sender: &UserId, group: &ConversationId, is_long: bool) -> Command {
-        let wanted = PostRequest::Message {
+        let payload = PostRequest::Message {
             target: Target::Conversation(group.clone()),
             body: self.letters(if is_long { MAX_BODY_BYTES } else { 10 }).into(),
             content_type: Some(self.letters(MAX_CONTENT_TYPE_BYTES).into()),
@@ -387,12 +386,12 @@ impl Generator {
             },
         };
         let (user, client_id) = (sender.clone(), self.fresh("c"));
-        Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
+        Command::Post { user, client_id, attempt: Attempt(1), asked: None, payload }
     }
 
     fn reply(&mut self, sender: &UserId, group: &ConversationId, root: u64) -> Command {
         let progress = if self.rng.chance(5) { Progress::Streaming } else { Progress::Whole };
-        let wanted = PostRequest::Message {
+        let payload = PostRequest::Message {
             target: Target::Conversation(group.clone()),
             body: self.letters(10).into(),
             content_type: None,
@@ -400,7 +399,7 @@ impl Generator {
             extras: Extras { thread: Some(root), progress, ..Extras::default() },
         };
         let (user, client_id) = (sender.clone(), self.fresh("c"));
-        Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
+        Command::Post { user, client_id, attempt: Attempt(1), asked: None, payload }
     }
 
     fn reactions(

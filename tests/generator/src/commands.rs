@@ -1,14 +1,11 @@
 //! Generates a command of each kind. Every field is named, so a new one does not compile until it is generated.
-//!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `Command::Note`
-//! sets a metadata record; `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Condition, Ground, Retired};
 use roost_storage::conversations::{
     ConversationKind, ConversationUpdate, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
 };
 use roost_storage::devices::DeviceKind;
-use roost_storage::limits::{DEDUP_WINDOW_MS, MAX_NOTE_BYTES};
+use roost_storage::limits::{DEDUP_WINDOW_MS, MAX_METADATA_BYTES};
 use roost_storage::members::{MuteOrBan, Role};
 use roost_storage::messages::{PostRequest, Revision};
 use roost_storage::model::UserId;
@@ -19,7 +16,7 @@ use roost_storage::replay::MAX_TRACES;
 use roost_storage::retention::{EvictStep, MAX_EXPIRED_PER_COMMAND};
 use roost_storage::users::{ERASE_WORK, Trace};
 use roost_storage::webhooks::{
-    FeedKept, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, PAUSED_BY_RESTORE,
+    FeedLimits, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, PAUSED_BY_RESTORE,
     WebhookSettings,
 };
 
@@ -55,8 +52,8 @@ impl Generator {
             *attempt = self.attempt();
         }
         // A filter may answer differently the second time.
-        if let Command::Post { asked: Some(_), wanted, .. } = &mut command {
-            let (PostRequest::Message { body, .. } | PostRequest::Edit { body, .. }) = wanted;
+        if let Command::Post { asked: Some(_), payload, .. } = &mut command {
+            let (PostRequest::Message { body, .. } | PostRequest::Edit { body, .. }) = payload;
             *body = self.body();
         }
         Some(command)
@@ -178,39 +175,39 @@ impl Generator {
             Kind::Restrain => {
                 let conversation = self.group();
                 let (actor, user) = (self.actor(&conversation), self.member(&conversation));
-                let wanted = match self.rng.chance(60) {
+                let payload = match self.rng.chance(60) {
                     true => {
                         let ends = [0, now_ms, now_ms + 300, now_ms + 3_000, u64::MAX];
                         MuteOrBan::Muted { until_ms: self.rng.pick(&ends) }
                     }
                     false => MuteOrBan::Banned { on: self.rng.chance(50) },
                 };
-                Command::Restrain { actor, conversation, user, wanted }
+                Command::Restrain { actor, conversation, user, payload }
             }
             Kind::Retain => {
                 let conversation = self.conversation();
                 let (actor, retention) = (self.actor(&conversation), self.retention());
                 Command::Retain { actor, conversation, retention }
             }
-            Kind::Wish => {
+            Kind::SetPreferences => {
                 let (conversation, seq, _) = self.message();
-                let wanted = PreferencesUpdate {
+                let payload = PreferencesUpdate {
                     notifications: self.flag(),
                     pinned: self.flag(),
                     hidden: self.flag(),
                     unread: self.flag(),
                     cleared_to: self.maybe(40, |_| seq),
                 };
-                Command::Wish { user: self.member(&conversation), conversation, wanted }
+                Command::SetPreferences { user: self.member(&conversation), conversation, payload }
             }
             Kind::Relate => {
-                let wanted = RelationUpdate {
+                let payload = RelationUpdate {
                     contact: self.flag(),
                     text: self.maybe_text(MAX_GREETING_BYTES),
                     remark: self.maybe_text(MAX_NAME_BYTES),
                     blocks: self.flag(),
                 };
-                Command::Relate { user: self.user(), other: self.user(), wanted }
+                Command::Relate { user: self.user(), other: self.user(), payload }
             }
             Kind::RegisterDevice => {
                 let (user, device) = self.any_device();
@@ -230,7 +227,7 @@ impl Generator {
                 let (user, device) = self.device();
                 Command::RemoveDevice { user, device }
             }
-            Kind::Feed => Command::Feed { kept: self.feed_kept() },
+            Kind::Feed => Command::Feed { retention_limits: self.feed_limits() },
             Kind::SetWebhook => {
                 let settings = self.webhook_settings();
                 let tail = self.known.tail(&settings.queue());
@@ -250,7 +247,7 @@ impl Generator {
             }
             Kind::SignIn => self.sign_in(),
             Kind::SetLimits => {
-                let limits = self.maybe(75, |this| this.text(MAX_NOTE_BYTES).into());
+                let limits = self.maybe(75, |this| this.text(MAX_METADATA_BYTES).into());
                 Command::SetLimits { user: self.user(), limits }
             }
             Kind::Suspend => {
@@ -260,9 +257,9 @@ impl Generator {
                 let conversation = self.conversation();
                 Command::NotifyOfMentions { user: self.member(&conversation), conversation }
             }
-            Kind::Note => {
+            Kind::SetMetadata => {
                 let about = self.metadata_key();
-                Command::Note { value: self.metadata_value(&about, now_ms), about }
+                Command::SetMetadata { value: self.metadata_value(&about, now_ms), about }
             }
             Kind::DeleteUser => Command::Retired(Retired::DeleteUser {
                 user: self.user(),
@@ -281,7 +278,7 @@ impl Generator {
             Kind::If => {
                 let kinds = self.options.kinds.iter().map(|kind| (kind.weight(), *kind));
                 let kind = self.rng.weighted(&kinds.collect::<Vec<_>>());
-                let kind = if kind == Kind::If { Kind::Note } else { kind };
+                let kind = if kind == Kind::If { Kind::SetMetadata } else { kind };
                 let (command, first) = (self.draw_kind(kind, now_ms), self.condition(now_ms));
                 match self.rng.chance(15) {
                     true => command.only_if_both(first, self.condition(now_ms)),
@@ -337,17 +334,17 @@ impl Generator {
                 };
                 Command::Evict { version, step }
             }
-            Kind::Rules => {
+            Kind::Activate => {
                 let newest = self.options.state_version;
                 let (next, any) =
                     (self.known.state_version + 1, self.rng.below(newest.into()) as u32);
-                Command::Rules { version: self.rng.pick(&[next, next, any, newest]).min(newest) }
+                Command::Activate { version: self.rng.pick(&[next, next, any, newest]).min(newest) }
             }
             Kind::Clock => Command::Clock {
                 shared: self.rng.chance(60),
                 ran_ms: self.rng.pick(&[0, 100, 100, DEDUP_WINDOW_MS / 3, u64::MAX]),
             },
-            Kind::Life => Command::Life { id: self.number(8) },
+            Kind::BeginEpoch => Command::BeginEpoch { id: self.number(8) },
             Kind::RetireNode => Command::RetireNode { node: self.number(8) },
         }
     }
@@ -367,7 +364,7 @@ impl Generator {
     }
 
     pub(crate) fn post(&mut self) -> Command {
-        let (user, wanted) = if self.rng.chance(15) {
+        let (user, payload) = if self.rng.chance(15) {
             let (conversation, seq, user) = self.message();
             (user, PostRequest::Edit { conversation, seq, body: self.body() })
         } else {
@@ -377,7 +374,7 @@ impl Generator {
             (user, PostRequest::Message { target, body, content_type, ttl_ms, extras })
         };
         let asked = self.maybe(20, |this| u128::from(this.rng.number()).to_be_bytes());
-        Command::Post { user, client_id: self.client_id(), attempt: self.attempt(), asked, wanted }
+        Command::Post { user, client_id: self.client_id(), attempt: self.attempt(), asked, payload }
     }
 
     pub(crate) fn creation(&mut self) -> Command {
@@ -407,7 +404,7 @@ impl Generator {
         let terms = self.terms();
         let actor = self.actor(&conversation);
         let user = if let Actor::User(user) = &actor { user.clone() } else { self.user() };
-        let wanted = ConversationUpdate {
+        let payload = ConversationUpdate {
             name: self.maybe(50, |this| this.display_name().into()),
             picture: self
                 .picture_file(&user)
@@ -417,7 +414,7 @@ impl Generator {
             terms,
         };
         let version = self.maybe(40, |this| this.position(known));
-        Command::Retired(Retired::Describe { actor, conversation, version, wanted })
+        Command::Retired(Retired::Describe { actor, conversation, version, payload })
     }
 
     pub(crate) fn webhook_settings(&mut self) -> WebhookSettings {
@@ -446,10 +443,10 @@ impl Generator {
         }
     }
 
-    fn feed_kept(&mut self) -> Option<FeedKept> {
+    fn feed_limits(&mut self) -> Option<FeedLimits> {
         self.maybe(80, |this| match this.rng.chance(50) {
-            true => FeedKept::default(),
-            false => FeedKept { ms: this.number(60_000), events: this.number(100) },
+            true => FeedLimits::default(),
+            false => FeedLimits { ms: this.number(60_000), events: this.number(100) },
         })
     }
 
@@ -479,7 +476,7 @@ impl Generator {
             0 if holds => Condition::Settings(self.known.settings_version),
             0 => Condition::Settings(self.number(4)),
             1 if holds => Condition::Feed(self.known.feed),
-            1 => Condition::Feed(self.feed_kept()),
+            1 => Condition::Feed(self.feed_limits()),
             2 => {
                 let id = self.webhook();
                 let known = self.known.webhooks.get(&id).map(|hook| hook.settings.clone());
@@ -489,7 +486,7 @@ impl Generator {
             _ => {
                 let about = self.metadata_key();
                 let known = self.known.metadata.get(&about).cloned();
-                Condition::Note {
+                Condition::Metadata {
                     value: if holds { known } else { self.metadata_value(&about, now_ms) },
                     about,
                 }

@@ -1,6 +1,4 @@
 //! Generates file commands and tracks their results. The committed parts have no contents.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +52,7 @@ impl KnownFiles {
                 self.0.retain(|_, file| file.owner != *user || file.sent_in.is_some());
             }
             (
-                Command::Post { wanted: PostRequest::Message { extras, .. }, .. },
+                Command::Post { payload: PostRequest::Message { extras, .. }, .. },
                 Reply::Sent { conversation, seq, .. },
             ) => {
                 let Files::Asked(files) = &extras.files else { return };

@@ -11,8 +11,17 @@ use crate::{Generator, Kind};
 
 impl Generator {
     pub(crate) fn by_backend(&mut self, now_ms: u64) -> Command {
-        use Kind::{Leave, Post, PostKeepingUnread, React, Send, Wish};
-        let kind = self.rng.pick(&[Send, Send, Post, Post, PostKeepingUnread, React, Leave, Wish]);
+        use Kind::{Leave, Post, PostKeepingUnread, React, Send, SetPreferences};
+        let kind = self.rng.pick(&[
+            Send,
+            Send,
+            Post,
+            Post,
+            PostKeepingUnread,
+            React,
+            Leave,
+            SetPreferences,
+        ]);
         self.command(kind, now_ms).by_backend()
     }
 
@@ -68,7 +77,7 @@ impl Generator {
             mut actor,
             mut conversation,
             version,
-            wanted: mut update,
+            payload: mut update,
         }) = self.description()
         else {
             unreachable!("a description was drawn");

@@ -62,15 +62,15 @@ kinds! {
     Read in Retired: User, 10;
     RemoveDevice: User, 4;
     Expire: Node, 6;
-    Rules: Node, 3;
+    Activate: Node, 3;
     Clock: Node, 6;
-    Life: Node, 2;
+    BeginEpoch: Node, 2;
     RetireNode: Node, 2;
     Feed: BackEnd, 3;
     SetWebhook: BackEnd, 4;
     RemoveWebhook: BackEnd, 2;
     Deliver in Retired: Node, 12;
-    Note: BackEnd, 12;
+    SetMetadata: BackEnd, 12;
     Post: User, 45;
     React: User, 24;
     Describe in Retired: User, 9;
@@ -78,7 +78,7 @@ kinds! {
     Relate: User, 10;
     Restrain: User, 7;
     Pin: User, 7;
-    Wish: User, 7;
+    SetPreferences: User, 7;
     Trim in Retired: Node, 5;
     Retain: User, 8;
     Release in Retired: Node, 5;

@@ -1,7 +1,4 @@
 //! The generator's approximate view of the store. It only guides generation: an error just causes a rejection.
-//!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `wanted` is
-//! a command's payload.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,7 +11,7 @@ use roost_storage::members::{MuteOrBan, Role};
 use roost_storage::messages::{PostRequest, Progress, Target};
 use roost_storage::model::{ClientId, ConversationId, DeviceId, UserId, WebhookId};
 use roost_storage::store::{MetadataKey, Store};
-use roost_storage::webhooks::{FeedKept, WebhookSettings};
+use roost_storage::webhooks::{FeedLimits, WebhookSettings};
 use roost_storage::wechat::Link;
 
 use crate::bucket::KnownBucket;
@@ -69,7 +66,7 @@ pub(crate) struct KnownState {
     /// Lower bounds of the queue tails.
     pub(crate) tails: BTreeMap<UserId, u64>,
     pub(crate) webhooks: BTreeMap<WebhookId, KnownWebhook>,
-    pub(crate) feed: Option<FeedKept>,
+    pub(crate) feed: Option<FeedLimits>,
     pub(crate) files: KnownFiles,
     pub(crate) imports: KnownImports,
     pub(crate) bucket: KnownBucket,
@@ -103,7 +100,7 @@ impl KnownState {
         active_users: &[UserId],
         prefix: &str,
     ) -> Result<(), Fault> {
-        (self.state_version, self.feed) = (store.active_version(), store.feed().kept);
+        (self.state_version, self.feed) = (store.active_version(), store.feed().retention_limits);
         self.id_counter = store.id_counter();
         self.settings_version = store.settings_version().unwrap_or(0);
         self.eviction_version = store.view(|view| view.eviction())?.version;
@@ -138,10 +135,12 @@ impl KnownState {
                 self.sent(sender, target, conversation, *seq);
             }
             (
-                Command::Post { user, wanted: PostRequest::Message { target, extras, .. }, .. }
+                Command::Post {
+                    user, payload: PostRequest::Message { target, extras, .. }, ..
+                }
                 | Command::PostKeepingUnread {
                     user,
-                    wanted: PostRequest::Message { target, extras, .. },
+                    payload: PostRequest::Message { target, extras, .. },
                     ..
                 },
                 Reply::Sent { conversation, seq, .. },
@@ -207,7 +206,7 @@ impl KnownState {
                 | Command::Restrain {
                     user,
                     conversation,
-                    wanted: MuteOrBan::Banned { on: true },
+                    payload: MuteOrBan::Banned { on: true },
                     ..
                 },
                 _,
@@ -219,12 +218,12 @@ impl KnownState {
                 self.change(conversation, |chat| chat.owner = Some(user.clone()));
             }
             (
-                Command::Retired(Retired::Describe { conversation, wanted, .. }),
+                Command::Retired(Retired::Describe { conversation, payload, .. }),
                 Reply::Described { version, .. },
             ) => {
                 self.change(conversation, |chat| {
                     chat.version = *version;
-                    chat.is_open = wanted.terms.is_open.unwrap_or(chat.is_open);
+                    chat.is_open = payload.terms.is_open.unwrap_or(chat.is_open);
                 });
             }
             (Command::Govern { conversation, .. }, Reply::Described { version, .. }) => {
@@ -248,7 +247,7 @@ impl KnownState {
                 self.devices.remove(&(user.clone(), device.clone()));
             }
             (Command::SetEviction { .. } | Command::Evict { .. }, _) => self.eviction_version += 1,
-            (Command::Rules { version }, _) => {
+            (Command::Activate { version }, _) => {
                 self.state_version = self.state_version.max(*version);
             }
             (Command::SetWebhook { id, settings, after }, _) => {
@@ -260,8 +259,8 @@ impl KnownState {
                 self.webhooks
                     .insert(id.clone(), KnownWebhook { settings: settings.clone(), taken, next });
             }
-            (Command::Feed { kept }, _) => self.feed = *kept,
-            (Command::Note { about, value }, _) => match value {
+            (Command::Feed { retention_limits }, _) => self.feed = *retention_limits,
+            (Command::SetMetadata { about, value }, _) => match value {
                 Some(value) => drop(self.metadata.insert(about.clone(), value.clone())),
                 None => drop(self.metadata.remove(about)),
             },

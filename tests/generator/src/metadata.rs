@@ -1,10 +1,8 @@
 //! Generates metadata keys and values.
-//!
-//! Terminology: `note()` encodes a setting as a metadata record.
 
 use bytes::Bytes;
-use roost_storage::limits::MAX_NOTE_BYTES;
-use roost_storage::retention::{Kept, Oldest};
+use roost_storage::limits::MAX_METADATA_BYTES;
+use roost_storage::retention::{Oldest, RetentionLimits};
 use roost_storage::store::MetadataKey;
 
 use crate::Generator;
@@ -44,11 +42,13 @@ impl Generator {
         Some(match key {
             MetadataKey::Queue(_) | MetadataKey::Queues if !self.invalid_chance(15) => {
                 let items = self.maybe(60, |this| this.number(40));
-                Kept { items, ms: self.maybe(50, |this| this.number(20_000)) }.note()
+                RetentionLimits { items, ms: self.maybe(50, |this| this.number(20_000)) }
+                    .to_metadata()
             }
             MetadataKey::Oldest if !self.invalid_chance(15) => {
                 let before_ms = self.maybe(40, |this| now_ms.saturating_sub(this.number(5_000)));
-                Oldest { goes: self.rng.chance(70), before_ms: before_ms.unwrap_or(0) }.note()
+                Oldest { is_enabled: self.rng.chance(70), before_ms: before_ms.unwrap_or(0) }
+                    .to_metadata()
             }
             MetadataKey::User(_) => self.profile(),
             // Several devices register the same push token.
@@ -61,7 +61,7 @@ impl Generator {
             | MetadataKey::Device(..)
             | MetadataKey::Queues
             | MetadataKey::Queue(_)
-            | MetadataKey::Oldest => self.text(MAX_NOTE_BYTES).into(),
+            | MetadataKey::Oldest => self.text(MAX_METADATA_BYTES).into(),
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use roost_storage::command::Command;
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::users::SignInChange;
 use roost_storage::version;
 
@@ -21,7 +21,8 @@ impl Generator {
             || self.invalid_chance(5)
         {
             let (user, device) = self.device();
-            let (token, access) = (Bytes::from_static(b"token"), self.text(MAX_NOTE_BYTES).into());
+            let (token, access) =
+                (Bytes::from_static(b"token"), self.text(MAX_METADATA_BYTES).into());
             return Command::SignIn { user, change: SignInChange::Push { device, token, access } };
         }
         let usual = || Bytes::from_static(b"invited");
@@ -32,7 +33,7 @@ impl Generator {
                 old: self.maybe(40, |_| usual()),
                 new: self.maybe(80, |this| match this.rng.chance(75) {
                     true => usual(),
-                    false => this.text(MAX_NOTE_BYTES).into(),
+                    false => this.text(MAX_METADATA_BYTES).into(),
                 }),
             },
         };

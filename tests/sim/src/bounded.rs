@@ -1,10 +1,8 @@
 //! Bounded queues: in a third of the runs, queues keep only their newest items, and lagging readers must be notified.
-//!
-//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use roost_checker::history::Op;
 use roost_storage::command::Command;
-use roost_storage::retention::{Kept, TrimSearch};
+use roost_storage::retention::{RetentionLimits, TrimSearch};
 use roost_storage::store::{MetadataKey, Store};
 
 use crate::backend::Backend;
@@ -12,9 +10,9 @@ use crate::backend::Backend;
 /// Sets the queue limit as soon as the cluster supports it.
 pub(crate) async fn set_limit(backend: Backend, items: u64) {
     backend.ready().await;
-    let value = Some(Kept { items: Some(items), ms: None }.note());
+    let value = Some(RetentionLimits { items: Some(items), ms: None }.to_metadata());
     let op = Op::LimitQueue { user: None, items: Some(items), ms: None };
-    backend.record(op, Command::Note { about: MetadataKey::Queues, value }).await;
+    backend.record(op, Command::SetMetadata { about: MetadataKey::Queues, value }).await;
 }
 
 /// Whether every queue is within its limit.

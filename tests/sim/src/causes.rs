@@ -4,8 +4,6 @@
 //! A visible message may be deleted (*released*) only if it is older than the eviction cutoff, or if its
 //! conversation has `until_delivered` retention and no device or webhook awaits it. The cutoff may advance only when
 //! Roost's own data filled a disk. A justification (*cause*) counts if it holds before or after the entry.
-//!
-//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -110,7 +108,7 @@ impl DeletionChecker {
             let Some(record) = view.conversation(conversation)? else { continue };
             let retention = before.retention;
             let has_changed = (record.retention, record.existence) != (retention, before.existence);
-            if record.let_go.to < *seq || has_changed || *at_ms < self.cutoff_ms {
+            if record.released.to < *seq || has_changed || *at_ms < self.cutoff_ms {
                 continue;
             }
             let description = format!("message {seq} of {conversation} was released");

@@ -96,7 +96,7 @@ mod tests {
         coverage.record_operation(RequestKind::Ping);
         coverage.count(true);
         coverage.record_operation(RequestKind::Pin);
-        coverage.record_command(&Command::Life { id: 1 });
+        coverage.record_command(&Command::BeginEpoch { id: 1 });
         let mut uncovered = everything();
         remove_covered(&mut uncovered, &format!("seed 1: ok\n{}\n", coverage.line()));
         let struck: Vec<_> = everything().difference(&uncovered).cloned().collect();

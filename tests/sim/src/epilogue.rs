@@ -1,7 +1,5 @@
 //! An extra phase for some seeds, on the cluster that the faults have left: a [lasting fault](crate::lasting), a
 //! [restore] or an [interrupted write](interrupted). These are scripts whose steps advance the simulation until they finish.
-//!
-//! Terminology: `Command::Note` sets a metadata record.
 
 use std::sync::Arc;
 
@@ -49,7 +47,8 @@ impl Epilogue {
         world.trace.line(&format!("epilogue: {self:?}"));
         finale::remove_lost_nodes(world);
         // From here on, nothing excuses a missing message.
-        let prepared = world.commit(Command::Note { about: MetadataKey::Queues, value: None });
+        let prepared =
+            world.commit(Command::SetMetadata { about: MetadataKey::Queues, value: None });
         let (rule, result) = match self {
             Self::Lasting(kind) => {
                 ("lasting fault", prepared.and_then(|_| lasting::run(world, kind)))

@@ -10,7 +10,7 @@ use roost_storage::command::Command;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::queues::ItemContent;
 use roost_storage::store::Store;
-use roost_storage::webhooks::FeedKept;
+use roost_storage::webhooks::FeedLimits;
 use tokio::time::{Instant, sleep};
 
 /// The state machine version that introduced the feed.
@@ -20,10 +20,10 @@ const PAGE: usize = 200;
 
 /// Enables the feed as soon as the active version supports it.
 pub(crate) async fn enable(cluster: Cluster, store: Arc<Store>) {
-    while store.feed().kept.is_none() {
+    while store.feed().retention_limits.is_none() {
         sleep(Duration::from_millis(200)).await;
         if store.active_version() >= FEED_VERSION {
-            let command = Command::Feed { kept: Some(FeedKept::default()) };
+            let command = Command::Feed { retention_limits: Some(FeedLimits::default()) };
             // Another node may have enabled it, or the cluster is unavailable. The next poll shows which.
             let _ = cluster.submit(command, Instant::now() + Duration::from_secs(2)).await;
         }

@@ -2,8 +2,6 @@
 //! stored chunks (*parts*).
 //!
 //! In the end every node must have exactly the parts that the state names, with the bytes that were uploaded.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 mod attempts;
 mod backups;
@@ -187,14 +185,14 @@ impl Uploader {
         let ([user, other], id) = (users(), file.id);
         let extras = Extras { files: Files::Asked(vec![file]), ..Extras::default() };
         let (target, body) = (Target::User(other), "see this".into());
-        let wanted =
+        let payload =
             PostRequest::Message { target, body, content_type: None, ttl_ms: None, extras };
         let post = Command::Post {
             user,
             client_id: self.client_id(),
             attempt: Attempt(0),
             asked: None,
-            wanted,
+            payload,
         };
         if let Ok(Reply::Sent { conversation, seq, .. }) =
             self.backend.submit(post).await.map(|done| done.reply)

@@ -2,8 +2,6 @@
 //!
 //! It has separate users, which the history checker does not see. The [reference store](crate::reference) checks the
 //! results.
-//!
-//! Terminology: `Command::Note` sets a metadata record.
 
 use std::time::Duration;
 
@@ -24,7 +22,7 @@ use crate::webhooks::URL;
 const EXCLUDED_KINDS: [Kind; 11] = [
     Kind::Feed,
     Kind::Clock,
-    Kind::Life,
+    Kind::BeginEpoch,
     Kind::RetireNode,
     Kind::SetEviction,
     Kind::Evict,
@@ -174,5 +172,5 @@ fn follow_up(
 /// An operator's request for an erasure pass on all nodes.
 pub(crate) fn erasure_request(at_ms: u64) -> Command {
     let setting = format!(r#"{{"requested_ms":{at_ms}}}"#);
-    Command::Note { about: Setting::key(), value: Some(setting.into()) }
+    Command::SetMetadata { about: Setting::key(), value: Some(setting.into()) }
 }

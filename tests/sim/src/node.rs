@@ -343,7 +343,7 @@ impl Node {
             },
             expire_every: EXPIRE_INTERVAL,
             authority: None,
-            measure_room: Some(disks.measure(self.id, self.disk.clone())),
+            measure_disk: Some(disks.measure(self.id, self.disk.clone())),
         }
     }
 

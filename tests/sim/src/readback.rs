@@ -80,7 +80,7 @@ impl Stores<'_> {
             Ok((
                 view.devices(user)?,
                 view.deletion(user)?,
-                view.kept(user)?,
+                view.retention_limits(user)?,
                 metadata_records,
                 relations,
             ))

@@ -17,7 +17,7 @@ use roost_storage::devices::DeviceKind;
 use roost_storage::messages::{MAX_TTL_MS, Target};
 use roost_storage::model::{ConversationId, DeviceId};
 use roost_storage::retention::Retention;
-use roost_storage::webhooks::FeedKept;
+use roost_storage::webhooks::FeedLimits;
 
 use self::backup::Backup;
 use self::outside::{AssignedIds, Mirror, create_group, request};
@@ -63,7 +63,7 @@ fn conversation() -> ConversationId {
 /// Runs the scenario, leaving the restored cluster in `world`.
 pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     let source = if from_replica { world.replica()? } else { world.voters()[0] };
-    world.commit(Command::Feed { kept: Some(FeedKept::default()) })?;
+    world.commit(Command::Feed { retention_limits: Some(FeedLimits::default()) })?;
     world.commit(webhooks::setting(FEED, None))?;
     world.commit(send(DELETED, Target::User(user(WRITER)), "goodbye"))?;
     world.commit(Command::Retired(Retired::DeleteUser {

@@ -19,7 +19,7 @@ use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, UserId, WebhookId};
 use roost_storage::queues::ItemContent;
 use roost_storage::store::Store;
-use roost_storage::webhooks::{FeedKept, WebhookSettings};
+use roost_storage::webhooks::{FeedLimits, WebhookSettings};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -89,7 +89,7 @@ fn user(name: &str) -> UserId {
 pub(crate) async fn set(backend: Backend, receiver: Receiver, webhooks: Webhooks) {
     receiver.state.lock().down_ms = webhooks.down_ms;
     backend.sleep_until(webhooks.at_ms).await;
-    let feed = Command::Feed { kept: Some(FeedKept::default()) };
+    let feed = Command::Feed { retention_limits: Some(FeedLimits::default()) };
     backend.retry_until_known(feed).await.expect("the default feed is valid");
     for (name, queue_owner) in [(FEED, None), (BOT, Some(BOT))] {
         let op = Op::SetWebhook { name: name.to_owned(), user: queue_owner.map(str::to_owned) };

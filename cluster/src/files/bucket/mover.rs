@@ -1,6 +1,4 @@
 //! State and helpers shared by the jobs that move files between the nodes' disks and object storage (the bucket).
-//!
-//! Terminology: `most` is a disk's usage limit.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -85,7 +85,7 @@ impl Message {
     }
 
     /// An upper bound of its encoded length, in bytes, found without scanning its body. It may be far off.
-    pub fn encoded_most(&self) -> usize {
+    pub fn encoded_max(&self) -> usize {
         let texts = self.sender.len()
             + self.client_id.len()
             + self.content_type.as_ref().map_or(0, |text| text.len());

@@ -111,12 +111,12 @@ impl Item {
 impl Item {
     /// An upper bound of its encoded length, in bytes, found without looking at texts; it may be far
     /// off.
-    pub fn encoded_most(&self) -> usize {
+    pub fn encoded_max(&self) -> usize {
         ITEM_FIELDS
             + match &self.content {
                 ItemContent::Message { conversation, message }
                 | ItemContent::Edit { conversation, message } => {
-                    2 + LONGEST_BYTE * conversation.len() + message.encoded_most()
+                    2 + LONGEST_BYTE * conversation.len() + message.encoded_max()
                 }
                 _ => return self.encoded_bound(),
             }

@@ -150,7 +150,7 @@ impl<'a> View<'a> {
 }
 
 fn is_full(status: &NodeStatus) -> bool {
-    status.room.is_some_and(|space| space.used >= space.most)
+    status.disk_space.is_some_and(|space| space.used >= space.max)
 }
 
 /// Such as "node 2" or "nodes 2 and 3".

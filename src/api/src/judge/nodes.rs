@@ -216,7 +216,7 @@ fn not_evicting(view: Option<&View<'_>>) -> String {
 }
 
 fn disk(survey: &Survey<'_>, view: &View<'_>) -> Option<Finding> {
-    let (node, space) = (view.status.node, view.status.room?);
+    let (node, space) = (view.status.node, view.status.disk_space?);
     if is_full(view.status) {
         let severity = if view.status.role == "replica" { Degraded } else { Outage };
         return Some(disk_full(survey, node, severity));
@@ -225,7 +225,7 @@ fn disk(survey: &Survey<'_>, view: &View<'_>) -> Option<Finding> {
     let reason = format!(
         "the disk of node {node} is nearly full, with {} of {} MiB{}",
         space.used >> 20,
-        space.most >> 20,
+        space.max >> 20,
         not_evicting(Some(view))
     );
     let finding = Finding::new(Degraded, code, [node], reason);

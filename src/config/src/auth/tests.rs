@@ -155,10 +155,10 @@ fn an_issuers_own_use_of_a_claims_name_grants_nothing_and_refuses_nobody() {
 fn an_applications_tokens_do_what_they_claim_unless_that_is_limited() {
     let dir = tempfile::tempdir().unwrap();
     let own = signing_key();
-    let found = |most: Option<Rights>, claim: &str| {
+    let found = |max: Option<Rights>, claim: &str| {
         let mut verifier = verifier(&own);
         verifier.accept_secret_file(&file(&dir, "shop.key", SECRET)).unwrap();
-        most.into_iter().for_each(|most| verifier.limit_application(most));
+        max.into_iter().for_each(|max| verifier.limit_application(max));
         let claims = json!({"sub": "shop", "exp": NOW_S + 60, claim: true});
         let secret = EncodingKey::from_secret(SECRET);
         let token = jsonwebtoken::encode(&Header::new(Algorithm::HS256), &claims, &secret).unwrap();

@@ -115,7 +115,7 @@ impl<L: Link> Driver<L> {
         let now = Instant::now();
         let deadlines = Deadlines {
             alarm: now + options.connect_timeout,
-            queue_poll: now + options.look_interval,
+            queue_poll: now + options.poll_interval,
             probe: now + options.keep_alive,
             idle: L::NEEDS_KEEP_ALIVE.then_some(now + options.idle_timeout),
             write: None,

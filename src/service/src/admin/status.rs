@@ -47,9 +47,8 @@ impl Service {
         Ok(NodeStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             build: Some(roost_config::BUILD_VERSION.to_owned()),
-            // `knows_rules` is the newest supported state machine version, and `rules` the active one.
-            knows_rules: Some(NEWEST_VERSION),
-            rules: Some(status.rules),
+            supported_version: Some(NEWEST_VERSION),
+            active_version: Some(status.active_version),
             ready: Some(self.cluster.is_ready()),
             node: status.node,
             role: status.role,
@@ -78,8 +77,9 @@ impl Service {
             }),
             connected_devices: self.hub.devices() as u64,
             time: Some(time_status(status.time)),
-            // `room` is the disk space: `used` bytes of a limit of `most`.
-            room: status.room.map(|space| DiskUsage { used: space.used, most: space.most }),
+            disk_space: status
+                .disk_space
+                .map(|space| DiskUsage { used: space.used, max: space.max }),
             eviction_blocked: status.eviction_blocked.map(eviction_blocked),
             alarm: status.alarm,
             backups: self.features().ok().and_then(|it| it.backup_health()),

@@ -36,10 +36,10 @@ impl Write for Arrange {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let Self { pinned, hidden, unread, cleared_to, .. } = *self;
         // A `Wish` command updates a member's preferences for a conversation.
-        Ok(Command::Wish {
+        Ok(Command::SetPreferences {
             user: by.user.clone(),
             conversation: conversation_id(&self.conversation)?,
-            wanted: PreferencesUpdate { notifications: None, pinned, hidden, unread, cleared_to },
+            payload: PreferencesUpdate { notifications: None, pinned, hidden, unread, cleared_to },
         })
     }
 }
@@ -234,7 +234,7 @@ fn summary_for_member(
     }
     let own_reactions =
         summary.last.as_ref().map(|last| view.reacts(user, &summary.id, last)).transpose()?;
-    let mentions_only = summary.wishes.is_quiet && view.mentions_only(&summary.id, user)?;
+    let mentions_only = summary.preferences.is_quiet && view.mentions_only(&summary.id, user)?;
     let mut controls = view.controls(&summary.id)?;
     let conversation = (&summary.id, &summary.record, &controls);
     let may = view.allowed_actions((user, summary.role), conversation, now_ms)?;
@@ -267,7 +267,7 @@ fn summary_for_member(
 
 /// A conversation in its member's list, as an export shows it. [`summary_for_member`] completes it for clients.
 pub(crate) fn summary_out(summary: ConversationSummary) -> protocol::ConversationSummary {
-    let (record, preferences) = (summary.record, summary.wishes);
+    let (record, preferences) = (summary.record, summary.preferences);
     build!(protocol::ConversationSummary {
         id: summary.id.into(),
         kind: conversation_kind_out(record.kind),

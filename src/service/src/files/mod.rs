@@ -57,7 +57,7 @@ fn acting_user(by: &Authenticated, named: Option<&str>) -> Result<Option<UserId>
 
 pub(crate) fn file_error(why: &FileError) -> ErrorBody {
     match why {
-        FileError::Submit(why @ SubmitError::NoRoom(node)) => {
+        FileError::Submit(why @ SubmitError::NoDiskSpace(node)) => {
             let message = format!("node {node} has too little disk space for this file");
             ErrorBody { message, ..submit_error(why) }
         }

@@ -22,7 +22,7 @@ impl Service {
         let Settings { url, timeout_ms, otherwise, back_ends: backends, kinds, secrets: _ } =
             fresh.filter.clone().ok_or_else(missing)?;
         let status = self.filter.status();
-        let (resting, last_error) = (status.is_breaker_open(), status.error);
+        let (is_circuit_open, last_error) = (status.is_breaker_open(), status.error);
         Ok(FilterStatus {
             url,
             timeout_ms,
@@ -30,7 +30,7 @@ impl Service {
             back_ends: backends,
             kinds,
             last_error,
-            resting,
+            is_circuit_open,
         })
     }
 

@@ -59,7 +59,7 @@ fn unconditional(edit: &Edit, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
             client_id,
             attempt,
             asked,
-            wanted: PostRequest::Edit { conversation, seq, body },
+            payload: PostRequest::Edit { conversation, seq, body },
         },
         (actor, body, asked) => {
             let mut end = StreamingEnd::new(Amendment {

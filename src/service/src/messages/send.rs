@@ -87,10 +87,8 @@ impl Write for SendMessage {
         let post = |asked, body, content_type| {
             let payload = PostRequest::Message { target, body, content_type, ttl_ms, extras };
             match keeps_unread {
-                true => {
-                    Command::PostKeepingUnread { user, client_id, attempt, asked, wanted: payload }
-                }
-                false => Command::Post { user, client_id, attempt, asked, wanted: payload },
+                true => Command::PostKeepingUnread { user, client_id, attempt, asked, payload },
+                false => Command::Post { user, client_id, attempt, asked, payload },
             }
         };
         let Some(rewrite) = by.rewrite else { return Ok(post(None, body, content_type)) };

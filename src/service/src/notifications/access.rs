@@ -203,7 +203,7 @@ fn renewal(
             || judge.standing(view, user, device)? == Standing::Revoked)
     })?;
     let command = renewed.command((user, device), record.clone())?;
-    Ok((!has_ended).then(|| command.only_if(Condition::Note { about, value: Some(record) })))
+    Ok((!has_ended).then(|| command.only_if(Condition::Metadata { about, value: Some(record) })))
 }
 
 #[cfg(test)]

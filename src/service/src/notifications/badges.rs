@@ -13,7 +13,7 @@ use roost_cluster::SubmitError;
 use roost_protocol::ErrorBody;
 use roost_storage::Fault;
 use roost_storage::command::Command;
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::model::{ConversationId, DeviceId, UserId, WebhookId};
 use roost_storage::store::{MetadataKey, View};
 use serde::{Deserialize, Serialize};
@@ -67,7 +67,7 @@ impl DeviceBadge {
     fn encode(mut self) -> Vec<u8> {
         loop {
             let record = serde_json::to_vec(&self).unwrap_or_default();
-            if record.len() <= MAX_NOTE_BYTES || self.open.is_empty() {
+            if record.len() <= MAX_METADATA_BYTES || self.open.is_empty() {
                 return record;
             }
             self.open.remove(0);
@@ -148,8 +148,7 @@ async fn record(
     let (deadline, is_deferred) = (service.deadline(), state.len() <= MAX_DEFERRED_RECORDS);
     let submitted = state.into_iter().map(|(about, state)| {
         let value = state.map(|state| state.encode().into());
-        // A `Note` command sets or removes the metadata record with the key `about`.
-        service.forward(Command::Note { about, value }, deadline, is_deferred)
+        service.forward(Command::SetMetadata { about, value }, deadline, is_deferred)
     });
     for result in join_all(submitted.collect::<Vec<_>>()).await {
         match result {
@@ -352,7 +351,7 @@ mod tests {
         let display_state =
             (0..400).fold(None, |existing, n| Some(DeviceBadge::with(existing, &notice(n), n)));
         let record = display_state.unwrap().encode();
-        assert!((MAX_NOTE_BYTES - 100..=MAX_NOTE_BYTES).contains(&record.len()));
+        assert!((MAX_METADATA_BYTES - 100..=MAX_METADATA_BYTES).contains(&record.len()));
         let DeviceBadge { badge, mut open, .. } = serde_json::from_slice(&record).unwrap();
         assert_eq!((badge, open.pop()), (399, Some((notice(399).conversation, 398, 399))));
     }

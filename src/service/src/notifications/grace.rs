@@ -54,7 +54,7 @@ impl Grace {
     }
 
     /// Holds a user's notifications of an event until `due_ms`.
-    pub(crate) fn hold(&mut self, user: UserId, origin: Origin, due_ms: u64) {
+    pub fn hold(&mut self, user: UserId, origin: Origin, due_ms: u64) {
         let seq = origin.position.seq;
         self.remove(&user, seq);
         self.held.insert((user.clone(), seq), (due_ms, origin));

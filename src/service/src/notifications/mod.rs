@@ -51,10 +51,10 @@ impl Write for SetNotifications {
         Ok(match self.mentions && !self.on {
             true => Command::NotifyOfMentions { user, conversation },
             // A `Wish` command updates a member's preferences for a conversation.
-            false => Command::Wish {
+            false => Command::SetPreferences {
                 user,
                 conversation,
-                wanted: PreferencesUpdate {
+                payload: PreferencesUpdate {
                     notifications: Some(self.on),
                     ..PreferencesUpdate::default()
                 },

@@ -222,7 +222,8 @@ pub(crate) fn notices_for_event(
             if notifies && !is_skipped {
                 let members = context.members(&conversation, after)?;
                 // Only members have preferences, so this page covers the page of members.
-                let preferences = view.wishes_of_members(&conversation, after, MEMBERS_PER_SCAN)?;
+                let preferences =
+                    view.preferences_of_members(&conversation, after, MEMBERS_PER_SCAN)?;
                 let members = members.into_iter().map(|user| {
                     let preference_index =
                         preferences.binary_search_by(|(member, _)| member.cmp(&user));

@@ -97,18 +97,18 @@ pub(crate) struct Unrecorded {
 /// The bytes that a user may have stored. `is_raised` says that an operator has given it more than the default allowance.
 fn share(disk: DiskSpace, is_raised: bool) -> u64 {
     match (disk.is_scarce(), is_raised) {
-        (true, _) => (disk.most.saturating_sub(disk.used) / 20).max(MIN_BYTES_PER_DAY),
+        (true, _) => (disk.max.saturating_sub(disk.used) / 20).max(MIN_BYTES_PER_DAY),
         (false, true) => u64::MAX,
-        (false, false) => disk.most / 4,
+        (false, false) => disk.max / 4,
     }
 }
 
 fn tenth(disk: DiskSpace) -> u64 {
-    (disk.most / 10).max(MIN_BYTES_PER_DAY)
+    (disk.max / 10).max(MIN_BYTES_PER_DAY)
 }
 
 fn step_bytes(disk: DiskSpace) -> u64 {
-    (disk.most / 200).clamp(MIN_BYTES_PER_DAY / 4, MAX_STEP_BYTES)
+    (disk.max / 200).clamp(MIN_BYTES_PER_DAY / 4, MAX_STEP_BYTES)
 }
 
 /// The bytes of a user's files, unless files move to a bucket.
@@ -221,7 +221,7 @@ pub(crate) async fn run(service: &Service) {
 
 #[cfg(test)]
 mod tests {
-    use roost_storage::limits::MAX_NOTE_BYTES;
+    use roost_storage::limits::MAX_METADATA_BYTES;
 
     use super::*;
 
@@ -229,7 +229,7 @@ mod tests {
     fn the_share_shrinks_from_80_percent_on_also_for_a_raised_limit() {
         const GB: u64 = 1_000_000_000;
         let at =
-            |percent, is_raised| share(DiskSpace { used: percent * GB, most: 100 * GB }, is_raised);
+            |percent, is_raised| share(DiskSpace { used: percent * GB, max: 100 * GB }, is_raised);
         assert_eq!([at(79, false), at(80, false), at(90, false)], [25 * GB, GB, GB / 2]);
         assert_eq!([at(79, true), at(80, true), at(100, true)], [u64::MAX, GB, MIN_BYTES_PER_DAY]);
     }
@@ -242,7 +242,7 @@ mod tests {
             users.add(&UserId::new(format!("u{n}")).unwrap(), TIB, 0);
             users.add(&eve, TIB, 0);
         }
-        assert!(serde_json::to_vec(&users).unwrap().len() <= MAX_NOTE_BYTES);
+        assert!(serde_json::to_vec(&users).unwrap().len() <= MAX_METADATA_BYTES);
         assert_eq!(users.bytes_of(&eve, || 0), 1_000 * TIB);
         assert_eq!(users.bytes_of(&eve, || HALF_LIFE.as_millis() as u64), 500 * TIB);
     }

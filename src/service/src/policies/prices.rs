@@ -35,8 +35,8 @@ pub(super) fn protects(command: &Command) -> bool {
         | Command::Report { .. }
         | Command::ReportMessage(_) => true,
         Command::Revise { .. } => !command.adds(),
-        Command::Relate { wanted, .. } => {
-            wanted.blocks == Some(true) && wanted.text.is_none() && wanted.remark.is_none()
+        Command::Relate { payload, .. } => {
+            payload.blocks == Some(true) && payload.text.is_none() && payload.remark.is_none()
         }
         _ => false,
     }
@@ -66,7 +66,7 @@ pub(super) fn reach(
         Command::CreateConversation { members, .. } => Ok((1, others(members), 0)),
         Command::CreateGoverned { creation, .. } => Ok((1, others(&creation.members), 0)),
         Command::AddMembers { members, .. } => Ok((0, others(members), 0)),
-        Command::Relate { other, wanted, .. } if wanted.contact == Some(true) => {
+        Command::Relate { other, payload, .. } if payload.contact == Some(true) => {
             let contact = view.relation(user, other)?.contact;
             Ok((0, 0, matches!(contact, Contact::No | Contact::Asked).into()))
         }

@@ -33,8 +33,7 @@ impl Write for Profile {
         let value = self.is_visible().then(|| encode_profile(self));
         Ok(match value.clone().zip(self.picture.as_deref().and_then(FileId::of_picture)) {
             Some((profile, picture)) => Command::SetProfile { user, profile, picture },
-            // A `Note` command sets or removes the metadata record with the key `about`.
-            None => Command::Note { about: MetadataKey::User(user), value },
+            None => Command::SetMetadata { about: MetadataKey::User(user), value },
         })
     }
 }

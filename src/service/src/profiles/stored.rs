@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost_protocol::{CompactString, Profile};
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 
 /// The first byte of a packed profile, which is also its version. No JSON begins with it.
 const PACKED: char = '\u{1}';
@@ -21,7 +21,7 @@ const PACKED: char = '\u{1}';
 /// fewer than 200 sizes.
 pub(crate) fn encode_profile(profile: &Profile) -> Bytes {
     let json = serde_json::to_vec(profile).expect("a profile has only text keys");
-    if json.len() <= MAX_NOTE_BYTES {
+    if json.len() <= MAX_METADATA_BYTES {
         return json.into();
     }
     // A profile past its limits stays JSON, which the store refuses.
@@ -125,7 +125,7 @@ mod tests {
         assert!(max_sizes.data.len() > 150);
         for profile in [max_entries, max_sizes, full([(1, MAX_DATA_BYTES - 1)].into_iter())] {
             let record = encode_profile(&profile);
-            assert!(record.len() <= MAX_NOTE_BYTES, "{}", record.len());
+            assert!(record.len() <= MAX_METADATA_BYTES, "{}", record.len());
             assert_eq!(decode_profile(&record), Some(profile));
         }
         let texts = MAX_ID_BYTES + MAX_NAME_BYTES + MAX_PICTURE_BYTES + MAX_DATA_BYTES;
@@ -152,7 +152,7 @@ mod tests {
             let token = "\"".repeat(quotes) + &"x".repeat(MAX_PUSH_TOKEN_BYTES - quotes);
             let push = PushToken { token: token.into(), service: Some(escapes(MAX_ID_BYTES)) };
             let record = serde_json::to_vec(&push).unwrap();
-            assert!(record.len() <= MAX_NOTE_BYTES, "{quotes}: {}", record.len());
+            assert!(record.len() <= MAX_METADATA_BYTES, "{quotes}: {}", record.len());
             assert_eq!(serde_json::from_slice::<PushToken>(&record).unwrap(), push);
         }
         let push = PushToken { token: "hi".into(), service: None };

@@ -60,7 +60,7 @@ impl Service {
         let (user, deadline) = (user_id(user)?, self.deadline());
         // A position from before a restore means nothing now.
         let is_resume_token_known = match &mark {
-            Some(mark) => self.reads.gave(mark, deadline).await?,
+            Some(mark) => self.reads.has_issued(mark, deadline).await?,
             None => true,
         };
         let after = if is_resume_token_known { after } else { 0 };

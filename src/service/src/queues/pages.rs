@@ -57,7 +57,7 @@ impl ItemSpace {
     /// Reserves space for `item` after `items`, and returns whether it fits.
     fn take(&mut self, items: &[Item], item: &Item) -> bool {
         if let Self::Rough(space) = self {
-            if space.take(item.encoded_most(), false) {
+            if space.take(item.encoded_max(), false) {
                 return true;
             }
             let used_bytes: usize = items.iter().map(|item| item.encoded_bound() + 1).sum();

@@ -38,7 +38,7 @@ impl Reads {
     /// Whether this node recognizes a resume token. If so, it has applied all that the client had seen by then.
     pub(crate) fn knows(&self, mark: &str) -> Result<bool, ErrorBody> {
         match decode_resume_token(mark) {
-            Some(mark) => self.read_inline(|view| Ok(view.gave(mark))),
+            Some(mark) => self.read_inline(|view| Ok(view.has_issued(mark))),
             None => Ok(false),
         }
     }
@@ -52,7 +52,11 @@ impl Reads {
     }
 
     /// Whether this cluster issued a resume token.
-    pub(crate) async fn gave(&self, mark: &str, deadline: Instant) -> Result<bool, ErrorBody> {
+    pub(crate) async fn has_issued(
+        &self,
+        mark: &str,
+        deadline: Instant,
+    ) -> Result<bool, ErrorBody> {
         if self.knows(mark)? {
             return Ok(true);
         }

@@ -13,10 +13,11 @@ impl Service {
     /// The policy for nearly full disks.
     pub async fn disk_settings(&self, _: &Admin) -> Result<DiskSettings, ErrorBody> {
         // `Oldest` is the stored eviction state; `goes` means that eviction is enabled.
-        let (Oldest { goes, before_ms }, Eviction { min_age_ms, .. }) = read(self).await?;
-        let when_full = if goes { WhenFull::LetGo } else { WhenFull::Refuse };
-        let [kept_from_ms, min_age_ms] = [before_ms, min_age_ms].map(|ms| (ms > 0).then_some(ms));
-        Ok(DiskSettings { when_full, kept_from_ms, min_age_ms })
+        let (Oldest { is_enabled, before_ms }, Eviction { min_age_ms, .. }) = read(self).await?;
+        let when_full = if is_enabled { WhenFull::Evict } else { WhenFull::Refuse };
+        let [retained_from_ms, min_age_ms] =
+            [before_ms, min_age_ms].map(|ms| (ms > 0).then_some(ms));
+        Ok(DiskSettings { when_full, retained_from_ms, min_age_ms })
     }
 
     /// Changes the settings that are named.
@@ -42,7 +43,7 @@ impl Service {
     ) -> Result<EvictionForecast, ErrorBody> {
         let (oldest, eviction) = read(self).await?;
         let nothing = EvictionForecast { node: self.cluster.node_id(), ..Default::default() };
-        if !enabled(request)?.unwrap_or(oldest.goes) {
+        if !enabled(request)?.unwrap_or(oldest.is_enabled) {
             return Ok(nothing);
         }
         let forecast = self.cluster.would_evict(request.min_age_ms.unwrap_or(eviction.min_age_ms));
@@ -73,7 +74,7 @@ fn enabled(request: DiskChange) -> Result<Option<bool>, ErrorBody> {
     if request.min_age_ms > Some(MAX_TTL_MS) {
         return Err(bad_request(format!("`min_age_ms` must be at most {MAX_TTL_MS}")));
     }
-    Ok(request.when_full.map(|when_full| when_full == WhenFull::LetGo))
+    Ok(request.when_full.map(|when_full| when_full == WhenFull::Evict))
 }
 
 pub(crate) fn eviction_blocked(why: roost_cluster::EvictionBlocked) -> EvictionBlocked {

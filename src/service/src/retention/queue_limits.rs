@@ -5,7 +5,7 @@ use roost_api::queues::{QueueLimits, RetentionDryRun, RetentionForecast, TrimFor
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 use roost_storage::members::MAX_MEMBERS_TOLD_OF_CHANGES;
-use roost_storage::retention::{Kept, Retention, TrimSearch};
+use roost_storage::retention::{Retention, RetentionLimits, TrimSearch};
 use roost_storage::store::MetadataKey;
 
 use crate::admin::{ChangeError, Precondition, Tagged};
@@ -24,10 +24,10 @@ impl Service {
         let user = user.map(user_id).transpose()?;
         self.read_barrier().await?;
         let stored = self.reads.view(move |view| match &user {
-            Some(user) => view.kept(user),
+            Some(user) => view.retention_limits(user),
             None => Ok(view
                 .metadata(&MetadataKey::Queues)?
-                .map(|record| Kept::read(&record))
+                .map(|record| RetentionLimits::read(&record))
                 .unwrap_or_default()),
         });
         Ok(Tagged::new(limits(stored.await?)))
@@ -48,9 +48,10 @@ impl Service {
             let existing = own
                 .cloned()
                 .map_or_else(|| self.reads.metadata(&MetadataKey::Queues), |own| Ok(Some(own)))?;
-            expected
-                .check(&limits(existing.map(|record| Kept::read(&record)).unwrap_or_default()))?;
-            Ok::<_, ChangeError>((Some(new_limits.note()), ()))
+            expected.check(&limits(
+                existing.map(|record| RetentionLimits::read(&record)).unwrap_or_default(),
+            ))?;
+            Ok::<_, ChangeError>((Some(new_limits.to_metadata()), ()))
         })
         .await?;
         tracing::info!(by = by.user.as_str(), about = ?key, kept = ?new_limits, "changed the queue retention limits");
@@ -59,9 +60,11 @@ impl Service {
 
     /// Returns a user's queue to the default limits.
     pub async fn remove_queue_limits(&self, _: &Admin, user: &str) -> Result<Removed, ErrorBody> {
-        // A `Note` command sets or removes the metadata record with the key `about`.
-        self.commit(Command::Note { about: MetadataKey::Queue(user_id(user)?), value: None })
-            .await?;
+        self.commit(Command::SetMetadata {
+            about: MetadataKey::Queue(user_id(user)?),
+            value: None,
+        })
+        .await?;
         Ok(Removed { deleted: true })
     }
 
@@ -126,14 +129,14 @@ impl Service {
 }
 
 /// Validates queue limits, and converts them to their stored form, `Kept`.
-fn validate(QueueLimits { items, ms }: QueueLimits) -> Result<Kept, ErrorBody> {
+fn validate(QueueLimits { items, ms }: QueueLimits) -> Result<RetentionLimits, ErrorBody> {
     if [items, ms].contains(&Some(0)) {
         return Err(bad_request("`items` and `ms` must be at least 1"));
     }
-    Ok(Kept { items, ms })
+    Ok(RetentionLimits { items, ms })
 }
 
-fn limits(Kept { items, ms }: Kept) -> QueueLimits {
+fn limits(RetentionLimits { items, ms }: RetentionLimits) -> QueueLimits {
     QueueLimits { items, ms }
 }
 

@@ -81,8 +81,7 @@ async fn follow(service: &Arc<Service>) {
     while jobs::tick_or_sleep(every).await {
         let requested = is_enabled(service).ok();
         if requested == Some(true) {
-            // `room` is the disk space: `used` bytes of a limit of `most`.
-            let space = service.cluster.status().room.map_or(Space::Ample, space);
+            let space = service.cluster.status().disk_space.map_or(Space::Ample, space);
             service.hub.search_index().set_space(space);
         }
         if let Some(on) = requested.filter(|_| requested != is_on) {

@@ -81,8 +81,7 @@ where
 /// Whether the state already reflects a command.
 fn is_applied(service: &Service, command: &Command) -> bool {
     match command {
-        // A `Note` command sets or removes the metadata record with the key `about`.
-        Command::Note { about, value } => {
+        Command::SetMetadata { about, value } => {
             service.reads.metadata(about).is_ok_and(|now| now == *value)
         }
         Command::SetWebhook { id, settings, after: None } => {
@@ -110,8 +109,8 @@ pub async fn change_metadata<R, E: From<ErrorBody>>(
 /// The compare-and-swap of a metadata record from `old` to `new`.
 pub(crate) fn swap(key: &MetadataKey, old: Option<Bytes>, new: Option<Bytes>) -> Write {
     (old != new).then(|| {
-        let command = Command::Note { about: key.clone(), value: new };
-        (command, Condition::Note { about: key.clone(), value: old })
+        let command = Command::SetMetadata { about: key.clone(), value: new };
+        (command, Condition::Metadata { about: key.clone(), value: old })
     })
 }
 

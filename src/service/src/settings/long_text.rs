@@ -3,7 +3,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -19,7 +19,7 @@ enum Stored {
 
 /// Whether a text is stored as a string, which every release reads.
 pub(crate) fn is_plain(text: &str) -> bool {
-    serde_json::to_vec(text).is_ok_and(|json| json.len() + OTHER_FIELDS_BYTES <= MAX_NOTE_BYTES)
+    serde_json::to_vec(text).is_ok_and(|json| json.len() + OTHER_FIELDS_BYTES <= MAX_METADATA_BYTES)
 }
 
 pub(crate) fn serialize<S: Serializer>(text: &str, to: S) -> Result<S::Ok, S::Error> {

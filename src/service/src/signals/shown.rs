@@ -31,7 +31,7 @@ pub(crate) fn as_amendment(command: &Command) -> Option<StreamingEnd> {
             user,
             client_id,
             attempt,
-            wanted: PostRequest::Edit { conversation, seq, body },
+            payload: PostRequest::Edit { conversation, seq, body },
             ..
         } => StreamingEnd::new(Amendment {
             actor: Actor::User(user.clone()),

@@ -9,7 +9,7 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Condition};
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
-use roost_storage::webhooks::{FeedKept, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, WebhookSettings};
+use roost_storage::webhooks::{FeedLimits, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, WebhookSettings};
 
 use super::FeedPosition;
 use super::delivery::{lag, new_secret};
@@ -30,16 +30,16 @@ impl Service {
     pub async fn keep_feed(
         &self,
         _: &Admin,
-        kept: FeedRetention,
+        retention_limits: FeedRetention,
     ) -> Result<FeedRetention, ErrorBody> {
-        let FeedRetention { ms, events } = kept;
-        self.commit(Command::Feed { kept: Some(FeedKept { ms, events }) }).await?;
-        Ok(kept)
+        let FeedRetention { ms, events } = retention_limits;
+        self.commit(Command::Feed { retention_limits: Some(FeedLimits { ms, events }) }).await?;
+        Ok(retention_limits)
     }
 
     /// Ends the feed.
     pub async fn end_feed(&self, _: &Admin) -> Result<Removed, ErrorBody> {
-        self.commit(Command::Feed { kept: None }).await?;
+        self.commit(Command::Feed { retention_limits: None }).await?;
         Ok(Removed { deleted: true })
     }
 

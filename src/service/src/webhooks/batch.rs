@@ -32,7 +32,7 @@ pub enum Source {
     Queue {
         user: UserId,
         // The epoch in which the webhook call began.
-        life: u64,
+        epoch: u64,
         /// Distinguishes this webhook's events from those of others.
         salt: u64,
     },
@@ -43,7 +43,7 @@ impl Source {
     pub(crate) fn of(id: &WebhookId, hook: &Webhook, status: FeedStatus) -> Self {
         let Some(user) = hook.settings.user.clone() else { return Self::Feed(status) };
         let salt = digest(&[id.as_str(), user.as_str(), &hook.created_at_ms.to_string()]);
-        Self::Queue { user, life: hook.life, salt }
+        Self::Queue { user, epoch: hook.epoch, salt }
     }
 
     pub(crate) fn is_feed(&self) -> bool {
@@ -61,7 +61,7 @@ impl Source {
     pub(crate) fn event_id(&self, seq: u64) -> String {
         match self {
             Self::Feed(status) => status.event_id(seq),
-            Self::Queue { life, salt, .. } => event_id(life ^ salt, seq),
+            Self::Queue { epoch, salt, .. } => event_id(epoch ^ salt, seq),
         }
     }
 

@@ -18,7 +18,7 @@ use roost_storage::Fault;
 use roost_storage::command::{Command, Condition};
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Mark, View};
-use roost_storage::webhooks::FeedKept;
+use roost_storage::webhooks::FeedLimits;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout_at};
 
@@ -45,13 +45,13 @@ pub struct FeedPosition {
 impl FeedPosition {
     pub(crate) fn to_text(self) -> String {
         // In a `Mark`, `life` is the epoch and `at` the log position.
-        let numbers = [self.mark.life, self.mark.at, self.seq];
+        let numbers = [self.mark.epoch, self.mark.at, self.seq];
         URL_SAFE_NO_PAD.encode(numbers.map(u64::to_be_bytes).concat())
     }
 
     /// The cursor's sequence, unless a restore has invalidated it. Call after a read barrier.
     pub(crate) fn seq_in(self, service: &Service) -> Result<u64, ErrorBody> {
-        if service.cluster.store().lineage().gave(self.mark) {
+        if service.cluster.store().lineage().has_issued(self.mark) {
             return Ok(self.seq);
         }
         Err(error(ErrorCode::NotFound, format!("{RESTORED}: omit `after` to replay all events")))
@@ -65,7 +65,7 @@ impl FeedPosition {
             .chunks_exact(8)
             .map(|part| u64::from_be_bytes(part.try_into().unwrap_or_default()));
         let mut next = || numbers.next().unwrap_or_default();
-        Ok(Self { mark: Mark { life: next(), at: next() }, seq: next() })
+        Ok(Self { mark: Mark { epoch: next(), at: next() }, seq: next() })
     }
 }
 
@@ -146,11 +146,17 @@ pub(crate) fn digest(parts: &[&str]) -> u64 {
 /// Enables the feed if needed, and returns its end.
 async fn subscribe_at_end(service: &Service) -> Result<Page, ErrorBody> {
     service.read_barrier().await?;
-    if service.cluster.store().feed().kept.is_none() {
+    if service.cluster.store().feed().retention_limits.is_none() {
         // An administrator may be setting other bounds right now.
         update(service, || {
-            let write = (Command::Feed { kept: Some(FeedKept::default()) }, Condition::Feed(None));
-            Ok::<_, ErrorBody>((service.cluster.store().feed().kept.is_none().then_some(write), ()))
+            let write = (
+                Command::Feed { retention_limits: Some(FeedLimits::default()) },
+                Condition::Feed(None),
+            );
+            Ok::<_, ErrorBody>((
+                service.cluster.store().feed().retention_limits.is_none().then_some(write),
+                (),
+            ))
         })
         .await?;
         // An earlier cursor would be accepted by nodes that have no feed yet.
@@ -170,7 +176,7 @@ pub fn oldest(service: &Service, queue: &UserId) -> Result<u64, ErrorBody> {
 
 /// The current resume token. Every state machine version with a feed has one.
 fn mark(view: &View<'_>) -> Mark {
-    view.mark().unwrap_or(Mark { life: 0, at: 0 })
+    view.mark().unwrap_or(Mark { epoch: 0, at: 0 })
 }
 
 async fn read(
@@ -183,7 +189,8 @@ async fn read(
         let (filter, clock_ms) = (filter.clone(), service.cluster.unix_ms());
         service.reads.view(move |view| {
             let status = view.feed();
-            let (is_token_known, is_enabled) = (view.gave(after.mark), status.kept.is_some());
+            let (is_token_known, is_enabled) =
+                (view.has_issued(after.mark), status.retention_limits.is_some());
             Ok((
                 is_token_known,
                 is_enabled,
@@ -234,7 +241,7 @@ mod tests {
 
     #[test]
     fn cursors_round_trip_and_other_input_is_rejected() {
-        let position = FeedPosition { mark: Mark { life: u64::MAX, at: 7 }, seq: 300 };
+        let position = FeedPosition { mark: Mark { epoch: u64::MAX, at: 7 }, seq: 300 };
         assert_eq!(FeedPosition::of(&position.to_text()), Ok(position));
         for invalid in ["", "7", "AAAA", &format!("{}A", position.to_text())] {
             assert!(FeedPosition::of(invalid).is_err(), "{invalid}");

@@ -49,8 +49,8 @@ pub(crate) fn findings(answers: &[Answer]) -> Vec<Finding> {
 fn report<'a>(answer: &'a Answer, verdict: Option<&'a Verdict>) -> Report<'a> {
     let status = answer.status.as_ref();
     let evidence = verdict.and_then(|verdict| verdict.evidence.as_ref());
-    // `room` is the disk space: `used` bytes of a limit of `most`.
-    let space = status.and_then(|it| it.room).map(|it| DiskSpace { used: it.used, most: it.most });
+    let space =
+        status.and_then(|it| it.disk_space).map(|it| DiskSpace { used: it.used, max: it.max });
     let blocked = status.and_then(|status| status.eviction_blocked);
     Report {
         // The verdict of a node without Raft is about itself.

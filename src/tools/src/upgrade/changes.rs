@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::api::{Api, ApiError};
-use crate::folder::last_known_rules;
+use crate::folder::last_supported_version;
 use crate::output::say;
 use crate::survey::{Answer, NodeStatus};
 use crate::target::{Folders, Target};
@@ -144,8 +144,9 @@ fn policy_changes(old: &Value, new: &Value) -> Vec<String> {
 /// Prints the changes, if one of these nodes has yet to be upgraded.
 pub(super) async fn show_for_cluster(answers: &[Answer], target: &Target) {
     let addresses = |is_old: bool| -> Vec<String> {
-        let has_age =
-            |status: &NodeStatus| is_old == (status.knows_rules < Some(version::SAFE_DEFAULTS));
+        let has_age = |status: &NodeStatus| {
+            is_old == (status.supported_version < Some(version::SAFE_DEFAULTS))
+        };
         let nodes = answers.iter().filter(|it| it.status.as_ref().is_some_and(has_age));
         nodes.map(|it| it.address.clone()).collect()
     };
@@ -161,7 +162,7 @@ pub(super) async fn show_for_cluster(answers: &[Answer], target: &Target) {
 
 /// Prints the changes, if an older build ran last in this node's data folder. It asks that node, which may still run.
 pub async fn show_for_node(config: &NodeConfig) {
-    if last_known_rules(&config.data).is_some_and(|known| known < version::SAFE_DEFAULTS) {
+    if last_supported_version(&config.data).is_some_and(|known| known < version::SAFE_DEFAULTS) {
         let folders = Folders { data: Some(config.data.clone()), keys: None };
         let target = Target { folders, addr: Vec::new(), token: None };
         let has_metrics_port = config.metrics_listen.is_some();

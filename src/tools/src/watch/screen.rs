@@ -96,9 +96,8 @@ fn row(answer: &Answer, figures: &Sample, newest: u64, findings: &[Finding]) -> 
         return Row::new([id, address, silent.to_owned()]).red();
     };
     let behind = newest.saturating_sub(status.applied.unwrap_or(0));
-    // `room` is the disk space: `used` bytes of a limit of `most`.
-    let disk = status.room.map_or_else(String::new, |space| {
-        format!("{} %", space.used.saturating_mul(100) / space.most.max(1))
+    let disk = status.disk_space.map_or_else(String::new, |space| {
+        format!("{} %", space.used.saturating_mul(100) / space.max.max(1))
     });
     let memory =
         figures.memory.map_or_else(String::new, |bytes| format!("{:.0} MiB", bytes / 1048576.0));

@@ -263,7 +263,7 @@ impl State {
 
     fn lose_power(&mut self, mut fate: impl FnMut(usize) -> CrashOutcome) {
         for change in std::mem::take(&mut self.pending_names) {
-            if fate(0) == CrashOutcome::Kept {
+            if fate(0) == CrashOutcome::RetentionLimits {
                 change.apply(&mut self.durable_names);
             }
         }

@@ -6,8 +6,6 @@
 //!
 //! A pipelined batch is applied only after all of its predecessor. Earlier replies are kept until a batch header marks
 //! them as *settled*: the sender will not resend them.
-//!
-//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -93,7 +91,7 @@ pub(super) fn apply(
     if is_late {
         return Ok(());
     }
-    let (index, replies) = (tx.ledger.state.rules.written, codec::encode(&replies).into());
+    let (index, replies) = (tx.ledger.state.versioned.written, codec::encode(&replies).into());
     metadata::put_value(tx, key, Some(&Session { batch: run.batch, index, replies }))
 }
 

@@ -3,8 +3,6 @@
 //! Every handler follows the same order: stateless size checks, the dedup window if the command uses it, state checks,
 //! loading, and one write. Nothing changes before the write, so a rejection leaves no trace. Nothing here reads a clock
 //! or a random number: time comes from the batch, and is made monotonic.
-//!
-//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 mod forwarded;
 pub(crate) mod restored;
@@ -37,7 +35,7 @@ pub(super) fn entry(
             }
             outcomes = batch(tx, decoded)?;
             if !tx.before(version::EPOCHS) {
-                tx.ledger.state.rules.written = position.index + 1;
+                tx.ledger.state.versioned.written = position.index + 1;
             }
         }
     }
@@ -73,7 +71,7 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
     let mut commands = batch.commands.into_iter();
     while let Some(command) = commands.next() {
         match command {
-            Command::Forwarded(run) if !tx.before(Forwarded::RULES) => {
+            Command::Forwarded(run) if !tx.before(Forwarded::VERSION) => {
                 let covered = commands.by_ref().take(run.count as usize);
                 forwarded::apply(tx, run, None, covered, &mut outcomes)?;
             }

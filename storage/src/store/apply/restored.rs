@@ -2,8 +2,6 @@
 //!
 //! IDs assigned after the backup was taken, or by another restore of it, may still be known to backends and clients. So
 //! each restore advances the counters by a large random amount, and such IDs resolve to nothing.
-//!
-//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use crate::catalogue::ID_COUNTERS;
 use crate::command::Reply;
@@ -18,7 +16,7 @@ use crate::{Fault, planted};
 
 pub(crate) fn begin(tx: &mut Tx<'_>, skip: u64) -> Result<Reply, Refusal> {
     let skip = if planted::is(Bug::RestoreReusesIds) { 0 } else { skip.min(MAX_SKIPPED_IDS) };
-    let active = tx.ledger.state.rules.version;
+    let active = tx.ledger.state.versioned.version;
     for &(kind, _) in ID_COUNTERS.iter().filter(|(_, since)| *since <= active) {
         let counter = keys::key_for(kind, "", "");
         let moved = tx.decoded_or_default::<u64>("a counter of IDs", &counter)? + skip;

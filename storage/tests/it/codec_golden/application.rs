@@ -1,6 +1,4 @@
 //! Golden vectors for version 10 and later.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use bytes::Bytes;
 use roost_storage::command::{Actor, Attempt, Command, Retired};
@@ -173,9 +171,9 @@ pub(super) fn report_message() -> Command {
 }
 
 pub(super) fn post_keeping_unread() -> Command {
-    let wanted = PostRequest::Edit { conversation: group(), seq: 7, body: "ho".into() };
+    let payload = PostRequest::Edit { conversation: group(), seq: 7, body: "ho".into() };
     let (client_id, attempt) = (client_id(), Attempt(300));
-    Command::PostKeepingUnread { user: user("bob"), client_id, attempt, asked: None, wanted }
+    Command::PostKeepingUnread { user: user("bob"), client_id, attempt, asked: None, payload }
 }
 
 pub(super) fn send() -> Command {

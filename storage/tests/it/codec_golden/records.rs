@@ -1,6 +1,4 @@
 //! Golden vectors of stored records and metadata.
-//!
-//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +12,7 @@ use roost_storage::model::{ConversationId, LogPosition, ShardId};
 use roost_storage::notifications::Preferences;
 use roost_storage::reactions::Reaction;
 use roost_storage::relations::{Contact, Relation};
-use roost_storage::retention::{Kept, Oldest, Released, Retention};
+use roost_storage::retention::{Oldest, Released, Retention, RetentionLimits};
 use roost_storage::users::{Access, AccessChange, AdminAccess, Deletion, Reuse, UserRecord};
 
 use super::Vectors;
@@ -22,8 +20,8 @@ use crate::samples::{client_id, group, members, terms, user};
 
 pub(super) fn records(vectors: &mut Vectors) {
     vectors.add("ShardId", &ShardId(258));
-    vectors.add("Kept", &Kept { items: Some(300), ms: None });
-    vectors.add("Oldest", &Oldest { goes: true, before_ms: 1_760_000_000_000 });
+    vectors.add("Kept", &RetentionLimits { items: Some(300), ms: None });
+    vectors.add("Oldest", &Oldest { is_enabled: true, before_ms: 1_760_000_000_000 });
     let (at_ms, successor) = (1_760_000_000_000, user("deleted-1"));
     let reuse = Reuse { deleted_at_ms: at_ms, successor: user("deleted-1"), first_request: 300 };
     vectors.add("Reuse", &reuse);
@@ -39,7 +37,7 @@ pub(super) fn records(vectors: &mut Vectors) {
         tail: 9,
         existence: Existence::Lasting,
         terms: Terms::default(),
-        let_go: Released::default(),
+        released: Released::default(),
         new_ttl_ms: None,
     };
     vectors.add("ConversationRecord", &conversation);
@@ -82,8 +80,8 @@ pub(super) fn records(vectors: &mut Vectors) {
     vectors.add("ConversationRecord anew", &renewed);
     let under = ConversationRecord { terms: terms(), ..renewed };
     vectors.add("ConversationRecord under terms", &under);
-    let let_go = Released { places: 7, to: 8, former: Some((9, 60_000)) };
-    let reduced = ConversationRecord { let_go, ..under };
+    let released = Released { places: 7, to: 8, former: Some((9, 60_000)) };
+    let reduced = ConversationRecord { released, ..under };
     vectors.add("ConversationRecord reduced", &reduced);
     let disappearing = ConversationRecord { new_ttl_ms: Some(1_000), ..reduced };
     vectors.add("ConversationRecord with a lifetime for new messages", &disappearing);

@@ -278,7 +278,7 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
         status.webhooks.into_iter().map(|(id, hook)| (id, hook.settings, hook.taken, hook.next));
     assert_same("webhooks", &hooks.collect::<Vec<_>>(), &model.webhooks());
     let bounds = store.queue_bounds(&UserId::feed()).unwrap();
-    let ends = (status.kept, bounds.head, bounds.tail);
+    let ends = (status.retention_limits, bounds.head, bounds.tail);
     assert_eq!(ends, (model.feed_retention(), model.feed_head(), model.feed_tail()), "the feed");
     let found = queue_items(store, &UserId::feed(), after, model.now_ms);
     assert_eq!(found.len() as u64, bounds.tail - after.max(bounds.head - 1), "events");
@@ -343,7 +343,7 @@ fn compare_member_view(store: &Store, model: &Model, who: &UserId, id: &Conversa
     let found = store.view(|view| view.conversation_of(who, id, now_ms)).unwrap();
     assert_eq!(found.is_some(), model.is_member(who, id), "{who} in {id}");
     let Some(found) = found else { return };
-    assert_eq!(found.wishes, model.preferences_for(who, id), "preferences of {who} in {id}");
+    assert_eq!(found.preferences, model.preferences_for(who, id), "preferences of {who} in {id}");
     let mentions_only = model.access_state().mentions_only.contains(&(who.clone(), id.clone()));
     let stored = store.view(|view| view.mentions_only(id, who)).unwrap();
     assert_eq!(stored, mentions_only, "mentions only of {who} in {id}");

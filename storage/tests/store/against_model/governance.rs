@@ -55,9 +55,9 @@ pub(super) fn lists(store: &Store, model: &Model, user: &UserId, now_ms: u64) {
                 let page;
                 (page, more) = view.labelled((user, label), by_id.last(), 2, now_ms)?;
                 for it in &page {
-                    let count = badge(&it.wishes, it.read, it.record.tail, it.unread);
+                    let count = badge(&it.preferences, it.read, it.record.tail, it.unread);
                     unread.all += count;
-                    unread.unmuted += if it.wishes.is_quiet { 0 } else { count };
+                    unread.unmuted += if it.preferences.is_quiet { 0 } else { count };
                 }
                 by_id.extend(page.into_iter().map(|it| it.id));
             }

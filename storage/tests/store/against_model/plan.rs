@@ -1,13 +1,12 @@
 //! Generates a run's steps as it executes, so that the generator can observe each result.
-//!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `note()`
-//! encodes a setting as a metadata record.
 
 use roost_generator::{Burst, Generator, Kind, Options, Rng};
 use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::limits::{DEDUP_WINDOW_MS, TARGET_BATCH_BYTES};
 use roost_storage::messages::MAX_TTL_MS;
-use roost_storage::retention::{EXPIRED_KEPT_MS, EvictStep, EvictionSurvey, Kept, Retention};
+use roost_storage::retention::{
+    EXPIRED_KEPT_MS, EvictStep, EvictionSurvey, Retention, RetentionLimits,
+};
 use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 
 use super::jobs::Job;
@@ -56,7 +55,7 @@ impl<'a> Plan<'a> {
     ) -> Self {
         let clock_jumps = rng.chance(40);
         let mut plan = Self { harness: Harness::new(setup), generator, clock_jumps, rng, steps };
-        plan.apply(1_000 * DAY_MS, vec![Command::Rules { version }]);
+        plan.apply(1_000 * DAY_MS, vec![Command::Activate { version }]);
         plan
     }
 
@@ -81,7 +80,7 @@ impl<'a> Plan<'a> {
     }
 
     pub(super) fn upgrade(&mut self) {
-        self.apply(1, vec![Command::Rules { version: NEWEST_VERSION }]);
+        self.apply(1, vec![Command::Activate { version: NEWEST_VERSION }]);
     }
 
     /// Adds `entries` entries of arbitrary commands.
@@ -232,7 +231,7 @@ impl<'a> Plan<'a> {
             Kind::RegisterDevice,
             Kind::AddMembers,
             Kind::SetWebhook,
-            Kind::Note,
+            Kind::SetMetadata,
             Kind::RestoreUser,
             Kind::SetEviction,
         ];
@@ -286,8 +285,8 @@ impl<'a> Plan<'a> {
         });
         self.apply(1, retain.into_iter().collect());
         self.run(Job::Release);
-        let value = Some(Kept { items: Some(1), ms: None }.note());
-        self.apply(1, vec![Command::Note { about: MetadataKey::Queues, value }]);
+        let value = Some(RetentionLimits { items: Some(1), ms: None }.to_metadata());
+        self.apply(1, vec![Command::SetMetadata { about: MetadataKey::Queues, value }]);
         self.every_job();
         self.writes(10);
     }

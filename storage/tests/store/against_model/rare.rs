@@ -8,7 +8,7 @@ use roost_storage::imports::{
 use roost_storage::messages::{Extras, PostRequest, Target};
 use roost_storage::model::ConversationId;
 use roost_storage::reports::MessageReport;
-use roost_storage::retention::{Kept, RELEASE_STEP, Retention};
+use roost_storage::retention::{RELEASE_STEP, Retention, RetentionLimits};
 use roost_storage::store::{MetadataKey, Thresholds};
 use roost_storage::version::CHECKED_DISCARDS;
 
@@ -101,8 +101,9 @@ fn a_purged_message_is_as_old_as_a_later_one_after_the_clock_was_set_back() {
         run(&mut harness, send("a", id.as_str(), name, "later")).unwrap();
     }
     run(&mut harness, Command::Retired(Retired::Release { conversation: id, to: 2 })).unwrap();
-    let value = Some(Kept { items: None, ms: Some(2 * HOUR_MS as u64) }.note());
-    run(&mut harness, Command::Note { about: MetadataKey::Queue(user("b")), value }).unwrap();
+    let value = Some(RetentionLimits { items: None, ms: Some(2 * HOUR_MS as u64) }.to_metadata());
+    run(&mut harness, Command::SetMetadata { about: MetadataKey::Queue(user("b")), value })
+        .unwrap();
     for (hours, trimmed) in [(1, 0), (2, item)] {
         let commands = vec![Command::Clock { shared: true, ran_ms: 0 }];
         harness.take(&Step::Apply { later_ms: hours * HOUR_MS, commands });
@@ -149,7 +150,7 @@ fn a_delivered_file_matches_the_model_at_each_step_of_its_senders_deletion() {
         let (user, upload, client_id) = (user(sender), upload(number), client_id("1"));
         let file = upload.file.id;
         let files = Files::Asked(vec![FileRef { id: file, from: None }]);
-        let wanted = PostRequest::Message {
+        let payload = PostRequest::Message {
             target: Target::Conversation(id.clone()),
             body: "file".into(),
             content_type: None,
@@ -159,7 +160,7 @@ fn a_delivered_file_matches_the_model_at_each_step_of_its_senders_deletion() {
         [
             Command::Retired(Retired::BeginFile { owner: user.clone(), upload, quota: u64::MAX }),
             Command::AddParts { id: file, offset: 0, first: 0, parts: vec![Part::of(b"a", 0)] },
-            Command::Post { user, client_id, attempt: Attempt(0), asked: None, wanted },
+            Command::Post { user, client_id, attempt: Attempt(0), asked: None, payload },
         ]
     };
     let retention = Retention::UntilDelivered { ttl_ms: 3_600_000 };

@@ -118,8 +118,8 @@ fn apply_checking_prefetch(node: &mut Node, at_ms: u64, command: &Command) -> Ap
     let before = feed_head(node);
     let (applied, misses) = node.apply_prefetched(at_ms, vec![command.clone()]);
     let is_prefetched = match command.unguarded() {
-        Command::Post { wanted, .. } | Command::PostKeepingUnread { wanted, .. } => {
-            matches!(wanted, PostRequest::Message { .. })
+        Command::Post { payload, .. } | Command::PostKeepingUnread { payload, .. } => {
+            matches!(payload, PostRequest::Message { .. })
         }
         Command::Retired(Retired::Read { .. }) | Command::ReadPrivately { .. } => true,
         other => matches!(other, Command::Send { .. } | Command::Acknowledge { .. }),

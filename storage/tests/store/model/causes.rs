@@ -1,15 +1,13 @@
 //! An oracle for background deletion: computes the most that the documented settings allow a job to delete.
 //!
 //! It shares no code with the reference model's deletion commands, so it checks those too.
-//!
-//! Terminology: `goes` means that eviction is enabled.
 
 use std::collections::BTreeMap;
 
 use roost_storage::messages::{Message, Progress};
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::reports::REPORT_KEPT_MS;
-use roost_storage::retention::{Eviction, Kept, Oldest, Retention};
+use roost_storage::retention::{Eviction, Oldest, Retention, RetentionLimits};
 use roost_storage::store::MetadataKey;
 
 use super::feed::Event;
@@ -55,12 +53,12 @@ impl Model {
             let count = self.trimmable(id, user, evicted_before_ms, &purged);
             causes.items.insert(id.clone(), count as u64);
         }
-        let kept = self.reports().filter(|report| {
+        let retained = self.reports().filter(|report| {
             self.settled_ms() < report.at_ms + REPORT_KEPT_MS
                 && self.check_exist([&report.reporter]).is_ok()
                 && (self.threads.supports_stops || self.check_exist([&report.user]).is_ok())
         });
-        DeletionLimits { kept_reports: kept.map(|report| report.id).collect(), ..causes }
+        DeletionLimits { kept_reports: retained.map(|report| report.id).collect(), ..causes }
     }
 
     /// Eviction needs to be switched on, a running round, and the minimum age.
@@ -68,7 +66,7 @@ impl Model {
         let is_on = self
             .metadata()
             .get(&MetadataKey::Oldest)
-            .is_some_and(|record| Oldest::read(record).goes);
+            .is_some_and(|record| Oldest::read(record).is_enabled);
         let Eviction { cutoff_ms, min_age_ms, .. } = self.eviction();
         match (is_on, min_age_ms) {
             (false, _) => 0,
@@ -145,7 +143,8 @@ impl Model {
             .metadata()
             .get(&MetadataKey::Queue(id.clone()))
             .or(self.metadata().get(&MetadataKey::Queues));
-        let Kept { items, ms } = record.map(|record| Kept::read(record)).unwrap_or_default();
+        let RetentionLimits { items, ms } =
+            record.map(|record| RetentionLimits::read(record)).unwrap_or_default();
         let by_count = items.map_or(0, |items| user.queue.len().saturating_sub(items as usize));
         let is_old = |at_ms: &u64| {
             *at_ms < evicted_before_ms

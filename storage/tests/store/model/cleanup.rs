@@ -1,7 +1,5 @@
 //! Reference model: eviction, and the commands that delete old messages (`ReleaseDue`) and queue items (`TrimDue`) only
 //! as far as retention or eviction allows.
-//!
-//! Terminology: `note()` encodes a setting as a metadata record; `goes` means that eviction is enabled.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +8,8 @@ use roost_storage::limits::MAX_FAN_OUT;
 use roost_storage::messages::{MAX_TTL_MS, Message};
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::retention::{
-    EXPIRED_KEPT_MS, EvictStep, Eviction, Kept, Oldest, RELEASED_PER_COMMAND, Retention, Shortage,
-    TRIM_STEP,
+    EXPIRED_KEPT_MS, EvictStep, Eviction, Oldest, RELEASED_PER_COMMAND, Retention, RetentionLimits,
+    Shortage, TRIM_STEP,
 };
 use roost_storage::store::MetadataKey;
 
@@ -52,13 +50,14 @@ impl Model {
             return Err(bad_request());
         }
         let before = self.eviction_setting();
-        let (goes, eviction) = (enabled.unwrap_or(before.goes), &mut self.cleanup.eviction);
+        let (is_enabled, eviction) =
+            (enabled.unwrap_or(before.is_enabled), &mut self.cleanup.eviction);
         let min_age_ms = min_age_ms.unwrap_or(eviction.min_age_ms);
-        if (goes, min_age_ms) != (before.goes, eviction.min_age_ms) {
+        if (is_enabled, min_age_ms) != (before.is_enabled, eviction.min_age_ms) {
             (eviction.min_age_ms, eviction.cutoff_ms, eviction.waiting) = (min_age_ms, 0, None);
         }
         eviction.version += 1;
-        self.set_metadata(MetadataKey::Oldest, Some(Oldest { goes, ..before }.note()))
+        self.set_metadata(MetadataKey::Oldest, Some(Oldest { is_enabled, ..before }.to_metadata()))
     }
 
     pub(super) fn evict(&mut self, version: u64, step: EvictStep) -> Outcome {
@@ -68,7 +67,7 @@ impl Model {
             return Err(bad_request());
         }
         match step {
-            EvictStep::Begin { .. } if !setting.goes || eviction.cutoff_ms > 0 => {
+            EvictStep::Begin { .. } if !setting.is_enabled || eviction.cutoff_ms > 0 => {
                 return Err(bad_request());
             }
             EvictStep::Begin { before_ms, node, held } => {
@@ -78,7 +77,7 @@ impl Model {
                 let before_ms = setting.before_ms.max(eviction.cutoff_ms);
                 self.set_metadata(
                     MetadataKey::Oldest,
-                    Some(Oldest { before_ms, ..setting }.note()),
+                    Some(Oldest { before_ms, ..setting }.to_metadata()),
                 )?;
             }
             EvictStep::Finish => eviction.cutoff_ms = 0,
@@ -92,7 +91,7 @@ impl Model {
     pub(super) fn is_evicted(&self, at_ms: u64) -> bool {
         let Eviction { cutoff_ms, min_age_ms, .. } = self.cleanup.eviction;
         let is_old_enough = min_age_ms == 0 || at_ms + min_age_ms <= self.settled_ms();
-        self.eviction_setting().goes
+        self.eviction_setting().is_enabled
             && at_ms < cutoff_ms
             && cutoff_ms <= self.now_ms
             && is_old_enough
@@ -206,7 +205,8 @@ impl Model {
             .metadata()
             .get(&MetadataKey::Queue(user.clone()))
             .or(self.metadata().get(&MetadataKey::Queues));
-        let Kept { items, ms } = record.map(|record| Kept::read(record)).unwrap_or_default();
+        let RetentionLimits { items, ms } =
+            record.map(|record| RetentionLimits::read(record)).unwrap_or_default();
         let requested = (head as usize).saturating_sub(1).min(account.queue.len());
         let is_old = match account.queue[..requested].last() {
             Some(Reference::Message(id, index)) => {

@@ -25,7 +25,7 @@ impl Model {
         let version = self.metadata.settings_version.ok_or_else(unsupported_version)?;
         let holds = match condition {
             Condition::Settings(expected) => expected == version,
-            Condition::Note { about, value } => self.metadata().get(&about) == value.as_ref(),
+            Condition::Metadata { about, value } => self.metadata().get(&about) == value.as_ref(),
             Condition::Webhook { id, settings } => {
                 self.feed.webhooks.get(&id).map(|hook| &hook.settings) == settings.as_deref()
             }

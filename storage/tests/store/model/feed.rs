@@ -9,7 +9,7 @@ use roost_storage::model::{ConversationId, UserId, WebhookId};
 use roost_storage::queues::ItemContent;
 use roost_storage::retention::TRIM_STEP;
 use roost_storage::users::UserChange;
-use roost_storage::webhooks::{FEED_MARKS, FeedKept, Webhook};
+use roost_storage::webhooks::{FEED_MARKS, FeedLimits, Webhook};
 
 use super::{Model, Reference, bad_request, unsupported_version};
 
@@ -37,7 +37,7 @@ impl Event {
 #[derive(Debug, Default)]
 pub(super) struct Feed {
     /// The feed's retention, if there is a feed.
-    pub(super) retention: Option<FeedKept>,
+    pub(super) retention: Option<FeedLimits>,
     /// Whether the active version has a feed.
     pub(super) is_supported: bool,
     was_ever_enabled: bool,
@@ -60,7 +60,7 @@ impl Model {
         self.clocks.ok_if_supported().is_ok().then_some(self.events)
     }
 
-    pub(super) fn set_feed_retention(&mut self, retention: Option<FeedKept>) -> Outcome {
+    pub(super) fn set_feed_retention(&mut self, retention: Option<FeedLimits>) -> Outcome {
         if !self.feed.is_supported {
             return Err(unsupported_version());
         }
@@ -150,7 +150,7 @@ impl Model {
         }
     }
 
-    pub(crate) fn feed_retention(&self) -> Option<FeedKept> {
+    pub(crate) fn feed_retention(&self) -> Option<FeedLimits> {
         self.feed.retention
     }
 

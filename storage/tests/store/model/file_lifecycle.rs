@@ -1,6 +1,6 @@
 //! Reference model: upload attempts, quotas, file removal, and the holds by which backups retain deleted files.
 //!
-//! Terminology: `Role::runs` is true for the owner and admins; `goes` means that eviction is enabled.
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -140,7 +140,7 @@ impl Model {
                 self.lifecycle.quotas.extend(quota.map(|quota| (user, quota)));
             }
             FileCommand::EvictUnsent { files } => {
-                let is_on = self.eviction_setting().goes;
+                let is_on = self.eviction_setting().is_enabled;
                 for (id, (record, _)) in &mut self.uploads.all {
                     if let Keeping::Unsent(until_ms) = record.keeping
                         && is_on

@@ -42,12 +42,12 @@ pub(super) fn modified_conversation(command: &Command) -> Option<ConversationId>
         (
             Command::Send { .. }
             | Command::ReleaseDue { .. }
-            | Command::Post { wanted: PostRequest::Message { .. }, .. }
-            | Command::PostKeepingUnread { wanted: PostRequest::Message { .. }, .. },
+            | Command::Post { payload: PostRequest::Message { .. }, .. }
+            | Command::PostKeepingUnread { payload: PostRequest::Message { .. }, .. },
             _,
         ) => None,
-        (Command::Wish { conversation, wanted, .. }, _) => {
-            wanted.cleared_to.map(|_| conversation.clone())
+        (Command::SetPreferences { conversation, payload, .. }, _) => {
+            payload.cleared_to.map(|_| conversation.clone())
         }
         (_, Reach::Members(id) | Reach::Changes(id, _)) => Some(id.clone()),
         _ => None,

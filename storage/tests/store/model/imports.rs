@@ -93,7 +93,7 @@ impl Model {
     fn import_step(&mut self, import: Import) -> Outcome {
         match import {
             Import::User { user, profile, picture } => {
-                check_size(profile.as_ref().map_or(0, |it| it.len()), MAX_NOTE_BYTES)?;
+                check_size(profile.as_ref().map_or(0, |it| it.len()), MAX_METADATA_BYTES)?;
                 self.check_exist([&user])?;
                 let key = MetadataKey::User(user.clone());
                 let is_new =
@@ -133,18 +133,18 @@ impl Model {
         fact: &ImportedRelation,
     ) -> Outcome {
         let (own, theirs) = (self.relation(user, other), self.relation(other, user));
-        let (mut wanted, mut applies) = (RelationUpdate::default(), !own.blocks && !theirs.blocks);
+        let (mut payload, mut applies) = (RelationUpdate::default(), !own.blocks && !theirs.blocks);
         match fact {
-            ImportedRelation::Contact => wanted.contact = Some(true),
+            ImportedRelation::Contact => payload.contact = Some(true),
             ImportedRelation::Request(text) => {
                 check_size(text.len(), MAX_GREETING_BYTES)?;
-                (wanted.contact, wanted.text) = (Some(true), Some(text.clone()));
+                (payload.contact, payload.text) = (Some(true), Some(text.clone()));
             }
             ImportedRelation::Remark(text) => {
                 check_size(text.len(), MAX_NAME_BYTES)?;
-                (wanted.remark, applies) = (Some(text.clone()), own.remark.is_none());
+                (payload.remark, applies) = (Some(text.clone()), own.remark.is_none());
             }
-            _ => (wanted.blocks, applies) = (Some(true), true),
+            _ => (payload.blocks, applies) = (Some(true), true),
         }
         require_valid(user != other)?;
         self.check_exist([user, other])?;
@@ -154,9 +154,9 @@ impl Model {
             let bots = Vec::from_iter(
                 self.feed.webhooks.values().filter_map(|it| it.settings.user.clone()),
             );
-            self.relate_without_reporting(&bots, user, other, wanted.clone()).unwrap();
+            self.relate_without_reporting(&bots, user, other, payload.clone()).unwrap();
             if *fact == ImportedRelation::Contact {
-                self.relate_without_reporting(&bots, other, user, wanted).unwrap();
+                self.relate_without_reporting(&bots, other, user, payload).unwrap();
             }
         }
         Ok(Reply::Done)

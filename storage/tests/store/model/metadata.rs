@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::settings::MAX_SETTINGS;
 use roost_storage::store::MetadataKey;
@@ -47,7 +47,7 @@ impl Metadata {
 impl Model {
     pub(super) fn set_metadata(&mut self, key: MetadataKey, value: Option<Bytes>) -> Outcome {
         self.metadata.require_supported()?;
-        if value.as_ref().is_some_and(|value| value.len() > MAX_NOTE_BYTES) {
+        if value.as_ref().is_some_and(|value| value.len() > MAX_METADATA_BYTES) {
             return Err(too_large());
         }
         let is_setting = |key: &&MetadataKey| matches!(key, MetadataKey::Setting(_));

@@ -123,7 +123,7 @@ impl Model {
         if !self.access_state.has_admins {
             return Err(unsupported_version());
         }
-        if limits.as_ref().is_some_and(|it| it.len() > roost_storage::limits::MAX_NOTE_BYTES) {
+        if limits.as_ref().is_some_and(|it| it.len() > roost_storage::limits::MAX_METADATA_BYTES) {
             return Err(super::too_large());
         }
         self.check_exist([&user])?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
-use roost_storage::limits::MAX_NOTE_BYTES;
+use roost_storage::limits::MAX_METADATA_BYTES;
 use roost_storage::model::UserId;
 use roost_storage::store::MetadataKey;
 use roost_storage::users::SignInChange;
@@ -38,7 +38,7 @@ impl Model {
             }
             SignInChange::Unbind => drop(self.sign_ins.bindings.remove(&user)),
             SignInChange::Invitations { old, new } => {
-                if new.as_ref().is_some_and(|it| it.len() > MAX_NOTE_BYTES) {
+                if new.as_ref().is_some_and(|it| it.len() > MAX_METADATA_BYTES) {
                     return Err(too_large());
                 }
                 if self.sign_ins.invitations.get(&user) != old.as_ref() {
@@ -51,7 +51,7 @@ impl Model {
                 }
             }
             SignInChange::Push { device, token, access } => {
-                if access.len() > MAX_NOTE_BYTES {
+                if access.len() > MAX_METADATA_BYTES {
                     return Err(too_large());
                 }
                 let key = MetadataKey::Device(user, device);

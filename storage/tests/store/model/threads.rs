@@ -1,6 +1,4 @@
 //! Reference model: threads, streaming messages and edits. It keeps no count: after each command it counts the replies again.
-//!
-//! Terminology: `wanted` is a command's payload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,7 +51,7 @@ impl Threads {
         };
         let needs_v10 = match command {
             Command::Send { target, .. } => uses_v10(target, &Extras::default()),
-            Command::Post { wanted: PostRequest::Message { target, extras, .. }, .. } => {
+            Command::Post { payload: PostRequest::Message { target, extras, .. }, .. } => {
                 uses_v10(target, extras)
             }
             Command::Retired(Retired::Deliver { answers, .. }) => {
@@ -62,7 +60,7 @@ impl Threads {
             Command::DeliverFull { answers, .. } => {
                 answers.iter().any(|it| uses_v10(&it.answer.target, &it.extras))
             }
-            Command::Retired(Retired::Describe { wanted, .. }) => wanted.terms.is_open.is_some(),
+            Command::Retired(Retired::Describe { payload, .. }) => payload.terms.is_open.is_some(),
             Command::EndStreaming(_)
             | Command::ReportMessage(_)
             | Command::PostKeepingUnread { .. }

@@ -7,7 +7,7 @@ use roost_storage::bots::{Answer, FullAnswer, MAX_ANSWERS};
 use roost_storage::command::{Attempt, Outcome, Rejection, Reply};
 use roost_storage::model::{UserId, WebhookId};
 use roost_storage::webhooks::{
-    FeedKept, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS, Webhook,
+    FeedLimits, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS, MAX_WEBHOOKS, Webhook,
     WebhookSettings,
 };
 
@@ -59,10 +59,10 @@ impl Model {
             (None, _) => (tail, tail),
         };
         if user.is_none() && self.feed.retention.is_none() {
-            self.set_feed_retention(Some(FeedKept::default()))?;
+            self.set_feed_retention(Some(FeedLimits::default()))?;
         }
         let hook =
-            Webhook { settings, created_at_ms: 0, taken: acked_seq, next: batch_end, life: 0 };
+            Webhook { settings, created_at_ms: 0, taken: acked_seq, next: batch_end, epoch: 0 };
         self.feed.webhooks.insert(id, hook);
         Ok(Reply::Done)
     }

@@ -26,7 +26,7 @@ use roost_storage::retention::EvictStep;
 use roost_storage::store::NEWEST_VERSION;
 use roost_storage::streams::MEMBERS_PER_STEP;
 use roost_storage::users::{ERASE_WORK, Trace};
-use roost_storage::webhooks::FeedKept;
+use roost_storage::webhooks::FeedLimits;
 
 const CONTENT: [&str; 3] = ["body", "content_type", "ttl_ms"];
 
@@ -196,14 +196,14 @@ impl Seen {
                 self.request(client_id.as_str(), *attempt);
                 self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
             }
-            Command::Post { user, client_id, attempt, asked, wanted }
-            | Command::PostKeepingUnread { user, client_id, attempt, asked, wanted } => {
+            Command::Post { user, client_id, attempt, asked, payload }
+            | Command::PostKeepingUnread { user, client_id, attempt, asked, payload } => {
                 self.user("user", user);
                 self.request(client_id.as_str(), *attempt);
                 self.flag("asked", asked.is_some());
                 // Both draw and apply it alike, and some of its limits take very many runs.
                 if matches!(command, Command::Post { .. }) {
-                    self.post(wanted);
+                    self.post(payload);
                 }
             }
             Command::CreateConversation {
@@ -301,18 +301,18 @@ impl Seen {
                 self.number("last", *last);
             }
             // A version past the newest stops a node, as it must.
-            Command::Rules { version } => {
+            Command::Activate { version } => {
                 variant!(self, "version", *version, 0, 1..NEWEST_VERSION, NEWEST_VERSION..);
             }
             Command::Clock { shared, ran_ms } => {
                 self.flag("shared", *shared);
                 self.number("ran_ms", *ran_ms);
             }
-            Command::Life { id } => self.number("id", *id),
+            Command::BeginEpoch { id } => self.number("id", *id),
             Command::RetireNode { node } => self.number("node", *node),
-            Command::Feed { kept } => variant!(self, "kept", kept,
+            Command::Feed { retention_limits } => variant!(self, "kept", retention_limits,
                 None,
-                Some(FeedKept { ms, events }) => {
+                Some(FeedLimits { ms, events }) => {
                     self.number("ms", *ms);
                     self.number("events", *events);
                 },
@@ -347,9 +347,9 @@ impl Seen {
                 self.user("user", user);
                 self.flag("on", *on);
             }
-            Command::Note { about, value } => {
+            Command::SetMetadata { about, value } => {
                 self.metadata_key(about);
-                self.text("value", value.as_ref(), MAX_NOTE_BYTES);
+                self.text("value", value.as_ref(), MAX_METADATA_BYTES);
             }
             Command::React { user, conversation, seq, reaction, on } => {
                 self.user("user", user);
@@ -358,10 +358,10 @@ impl Seen {
                 self.size("reaction", reaction.len(), MAX_REACTION_BYTES);
                 self.flag("on", *on);
             }
-            Command::Retired(Retired::Describe { actor, conversation, version, wanted }) => {
+            Command::Retired(Retired::Describe { actor, conversation, version, payload }) => {
                 self.actor(actor, conversation);
                 self.maybe_number("version", *version);
-                self.description(wanted);
+                self.description(payload);
             }
             Command::SetRole { actor, conversation, user, role } => {
                 self.actor(actor, conversation);
@@ -371,7 +371,7 @@ impl Seen {
             Command::Relate {
                 user,
                 other,
-                wanted: RelationUpdate { contact, text, remark, blocks },
+                payload: RelationUpdate { contact, text, remark, blocks },
             } => {
                 self.user("user", user);
                 self.user("other", other);
@@ -380,10 +380,10 @@ impl Seen {
                 self.text("remark", remark.as_ref(), MAX_NAME_BYTES);
                 self.maybe_flag("blocks", *blocks);
             }
-            Command::Restrain { actor, conversation, user, wanted } => {
+            Command::Restrain { actor, conversation, user, payload } => {
                 self.actor(actor, conversation);
                 self.user("user", user);
-                variant!(self, "wanted", *wanted,
+                variant!(self, "wanted", *payload,
                     MuteOrBan::Muted { until_ms } => self.number("until_ms", until_ms),
                     MuteOrBan::Banned { on } => self.flag("on", on),
                 );
@@ -393,11 +393,11 @@ impl Seen {
                 self.number("seq", *seq);
                 self.flag("on", *on);
             }
-            Command::Wish { user, conversation, wanted } => {
+            Command::SetPreferences { user, conversation, payload } => {
                 self.user("user", user);
                 self.conversation(conversation);
                 let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } =
-                    *wanted;
+                    *payload;
                 self.maybe_flag("notifications", notifications);
                 self.maybe_flag("pinned", pinned);
                 self.maybe_flag("hidden", hidden);
@@ -453,8 +453,8 @@ impl Seen {
                     Condition::Grounds { user: _, grounds } => for ground in grounds {
                         variant!(self, "ground", ground, Ground::Contact(_), Ground::Shared(..), Ground::Writer(_), Ground::IssuedAt(_), Ground::Registered(..), Ground::Unchanged { .. });
                     },
-                    Condition::Feed(kept) => self.flag("has a feed", kept.is_some()),
-                    Condition::Note { about, value } => {
+                    Condition::Feed(retention_limits) => self.flag("has a feed", retention_limits.is_some()),
+                    Condition::Metadata { about, value } => {
                         self.metadata_key(about);
                         self.flag("has a note", value.is_some());
                     },
@@ -503,7 +503,7 @@ impl Seen {
             Command::CancelFile { owner, id: _ } => self.user("owner", owner),
             Command::SetProfile { user, profile, picture: _ } => {
                 self.user("user", user);
-                self.size("profile", profile.len(), MAX_NOTE_BYTES);
+                self.size("profile", profile.len(), MAX_METADATA_BYTES);
             }
             Command::EndDelivered { messages } => {
                 self.size("messages", messages.len(), FILES_PER_STEP);

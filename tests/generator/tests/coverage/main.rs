@@ -2,8 +2,6 @@
 //!
 //! `fields` names every field of every command without `..`, so a new one does not compile until it is listed there, and
 //! listing it says which values the generator must then draw.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -32,7 +30,7 @@ impl Run {
         let inline = StoreOptions { inline_checkpoints: true, ..StoreOptions::default() };
         let store = Store::open(disk, Path::new("store"), engine, inline).expect("it is empty");
         let mut run = Self { generator: Generator::new(seed, options), store, index: 0 };
-        run.apply(&Command::Rules { version: NEWEST_VERSION }).expect("the rules are known");
+        run.apply(&Command::Activate { version: NEWEST_VERSION }).expect("the rules are known");
         run
     }
 
@@ -133,7 +131,7 @@ fn it_keeps_to_its_options() {
         assert_ne!(kind.issuer(), Issuer::Node, "{}", kind.name());
         assert!(!matches!(outcome, Err(Rejection::TooLarge(_))), "{}: {outcome:?}", kind.name());
     }
-    assert_eq!(run.store.feed().kept, None);
+    assert_eq!(run.store.feed().retention_limits, None);
 }
 
 #[test]

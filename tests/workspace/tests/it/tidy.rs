@@ -114,7 +114,7 @@ const PRIVATE_WORDS: [(&str, &str); 10] = [
     ("wish", "request or preference"),
 ];
 /// Released names that contain one, and cannot change.
-const RELEASED_NAMES: [&str; 2] = ["Mend", "Wish"];
+const RELEASED_NAMES: [&str; 1] = ["Mend"];
 
 /// The lowercase words of a name in snake case or camel case.
 fn words_of(name: &str) -> Vec<String> {

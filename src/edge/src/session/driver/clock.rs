@@ -76,7 +76,7 @@ impl<L: Link> Driver<L> {
             }
         }
         if self.deadlines.queue_poll <= now {
-            self.deadlines.queue_poll = now + context.options.look_interval;
+            self.deadlines.queue_poll = now + context.options.poll_interval;
             self.input.reset();
             let event = self.poll_queue();
             self.step(if planted::is(Bug::HintLost) { Event::Nothing } else { event })?;

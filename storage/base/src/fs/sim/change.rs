@@ -57,13 +57,13 @@ impl ContentChange {
         fate: &mut impl FnMut(usize) -> CrashOutcome,
     ) {
         let Self::Write { offset, bytes: written } = self else {
-            if fate(0) == CrashOutcome::Kept {
+            if fate(0) == CrashOutcome::RetentionLimits {
                 self.apply(bytes);
             }
             return;
         };
         match fate(written.len()) {
-            CrashOutcome::Kept => put(bytes, *offset, written),
+            CrashOutcome::RetentionLimits => put(bytes, *offset, written),
             CrashOutcome::Lost => {}
             CrashOutcome::Front(len) => put(bytes, *offset, &written[..len]),
             CrashOutcome::Back(from) => put(bytes, *offset + from as u64, &written[from..]),
@@ -98,7 +98,7 @@ impl NameChange {
 /// The outcome of one unsynced change in a crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CrashOutcome {
-    Kept,
+    RetentionLimits,
     Lost,
     Front(usize),
     Back(usize),
@@ -121,11 +121,11 @@ impl Random {
         let cut = |random: &mut Self| to_usize(random.next() % len as u64);
         match choice {
             0 => CrashOutcome::Lost,
-            1 => CrashOutcome::Kept,
+            1 => CrashOutcome::RetentionLimits,
             2 if len > 0 => CrashOutcome::Front(cut(self)),
             3 if len > 0 => CrashOutcome::Back(cut(self)),
             2 => CrashOutcome::Lost,
-            _ => CrashOutcome::Kept,
+            _ => CrashOutcome::RetentionLimits,
         }
     }
 }

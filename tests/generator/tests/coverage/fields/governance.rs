@@ -19,7 +19,7 @@ impl Seen {
                 Kind::Post,
                 Kind::React,
                 Kind::Leave,
-                Kind::Wish,
+                Kind::SetPreferences,
                 _
             ),
             Command::CreateGoverned { creation, governance } => {

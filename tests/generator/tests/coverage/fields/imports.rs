@@ -22,7 +22,7 @@ impl Seen {
         let variant = match import {
             Import::User { user, profile, picture } => {
                 self.user("user", user);
-                self.text("profile", profile.as_ref(), MAX_NOTE_BYTES);
+                self.text("profile", profile.as_ref(), MAX_METADATA_BYTES);
                 self.flag("has a picture", picture.is_some());
                 "user"
             }
