@@ -84,7 +84,6 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
 async fn a_node_that_is_removed_learns_it_and_its_number_is_never_given_again() {
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
     let [(one, _), (two, _), (three, seen)] = harness.start_three(&storages).await;
-    one.submit(Command::Activate { version: 2 }, test_deadline()).await.unwrap();
     one.change_nodes(NodeChange::Lead { node: 1 }, test_deadline()).await.unwrap();
     // Simulate a leader that died halfway through a removal: the node stays a member until the request is retried.
     one.submit(Command::RetireNode { node: 3 }, test_deadline()).await.unwrap();

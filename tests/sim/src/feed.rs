@@ -13,20 +13,16 @@ use roost_storage::store::Store;
 use roost_storage::webhooks::FeedLimits;
 use tokio::time::{Instant, sleep};
 
-/// The state machine version that introduced the feed.
-const FEED_VERSION: u32 = 3;
 /// Items that are read at a time.
 const PAGE: usize = 200;
 
-/// Enables the feed as soon as the active version supports it.
+/// Enables the feed.
 pub(crate) async fn enable(cluster: Cluster, store: Arc<Store>) {
     while store.feed().retention_limits.is_none() {
         sleep(Duration::from_millis(200)).await;
-        if store.active_version() >= FEED_VERSION {
-            let command = Command::Feed { retention_limits: Some(FeedLimits::default()) };
-            // Another node may have enabled it, or the cluster is unavailable. The next poll shows which.
-            let _ = cluster.submit(command, Instant::now() + Duration::from_secs(2)).await;
-        }
+        let command = Command::Feed { retention_limits: Some(FeedLimits::default()) };
+        // Another node may have enabled it, or the cluster is unavailable. The next poll shows which.
+        let _ = cluster.submit(command, Instant::now() + Duration::from_secs(2)).await;
     }
 }
 

@@ -67,7 +67,6 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         check_all_nodes_write(world, &random);
     }
     if world.trace.violation().is_none() {
-        activate_newest_version(world);
         wait(world, STOP_MS, "clients did not stop", World::clients_stopped);
     }
     world.hold_leader();
@@ -201,15 +200,6 @@ pub(crate) fn remove_lost_nodes(world: &mut World) {
         }
     }
     wait(world, MEMBERSHIP_MS, "lost nodes were not removed", |world| world.roster.is_done());
-}
-
-/// The newest state machine version must become active. That waits for every voter, so for the removal of a lost one.
-fn activate_newest_version(world: &mut World) {
-    let is_active = |world: &World| world.reference.store.active_version() == NEWEST_VERSION;
-    if !is_active(world) {
-        remove_lost_nodes(world);
-        wait(world, CONVERGE_MS, "the state machine version was not raised", is_active);
-    }
 }
 
 /// Every intact node must complete a write in time.

@@ -106,7 +106,6 @@ impl World {
                 Some(Ok(NodeChanged::Done)) => return self.finish_step(),
                 // An earlier attempt succeeded, but its response was lost.
                 Some(Err(NodeChangeError::NotFound(_))) => return self.finish_step(),
-                Some(Err(NodeChangeError::Upgrading(_))) if self.remove_lost_first() => {}
                 Some(other) => self.trace.line(&format!("{step:?}: {other:?}")),
                 None => {}
             }
@@ -116,16 +115,6 @@ impl World {
         if self.now_ms >= self.roster.retry_at_ms {
             self.request_change(request);
         }
-    }
-
-    /// An upgrade waits for every voter, and demotions wait for the upgrade. Returns whether there is a lost member.
-    fn remove_lost_first(&mut self) -> bool {
-        let lost = self.members().into_iter().find(|id| self.node(*id).lost);
-        let Some(node) = lost else { return false };
-        self.roster.steps.retain(|step| !matches!(step, Step::Demote { node: it } if *it == node));
-        self.roster.steps.push_front(Step::Leave { node, dead: true });
-        self.roster.began_ms = None;
-        true
     }
 
     /// Whether all other members have seen an incarnation of this node that is newer than its disk copy.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use roost_cluster::SubmitError;
 use roost_storage::command::Command;
-use roost_storage::store::FIRST_VERSION;
+use roost_storage::store::NEWEST_VERSION;
 
 use crate::epilogue::Epilogue;
 use crate::net::{Net, Payload};
@@ -81,18 +81,15 @@ fn quiet(nodes: u64) -> World {
 }
 
 #[test]
-fn a_voter_that_is_lost_before_the_version_is_raised_does_not_keep_the_run_from_ending() {
+fn a_voter_that_is_lost_before_the_version_is_raised_does_not_keep_the_cluster_from_serving() {
     let mut world = quiet(3);
     let has_formed =
         |world: &World| world.running(1).is_some_and(|it| it.log.state().last.is_some());
     world.until(5_000, "no cluster formed", has_formed).unwrap();
     world.kill(3, true, u64::MAX);
     world.node(3).lost = true;
-    let backend = world.backend.clone();
-    let needs_newer = async move { drop(backend.retry_until_known(Command::ExpireReports).await) };
-    world.tasks.push(world.client_runtime.spawn(needs_newer));
-    world.advance(3_000);
-    assert_eq!(world.reference.store.active_version(), FIRST_VERSION);
+    let is_newest = |world: &World| world.reference.store.active_version() == NEWEST_VERSION;
+    world.until(10_000, "the version was not raised", is_newest).unwrap();
     finale::finish(&mut world, 1);
     assert!(world.trace.violation().is_none(), "{:?}", world.trace.violation());
 }
