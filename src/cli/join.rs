@@ -145,10 +145,6 @@ async fn prepare(
     let deadline = Instant::now() + TIMEOUT;
     let certified: NodeCertificate =
         api.ask(0, Method::POST, JOIN_PATH, Some(request), deadline).await?;
-    // Older nodes ignore the request, and would add a voter.
-    if replica && !certified.replica {
-        bail!("{} is too old for replicas: upgrade all nodes first", invitation.address);
-    }
     let replica = certified.replica;
     let pending = Pending { invitation: invitation.to_string(), public_key, replica };
     let joined = Joined::new(certified.node, (listen, peer_listen), &certified.peers, pending);

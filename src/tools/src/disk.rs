@@ -46,11 +46,6 @@ impl Disk {
             return self.count(&request).await;
         }
         let api = self.target.api()?;
-        if let DiskChange { when_full: Some(WhenFull::Evict), min_age_ms: Some(1..) } = request {
-            // An older node refuses this. Given both, it would ignore the minimum age and evict.
-            let age = DiskChange { when_full: None, ..request };
-            api.submit::<DiskSettings>(Method::PUT, DISK_PATH, &age).await?;
-        }
         let DiskSettings { when_full, retained_from_ms, min_age_ms } = match self.changes.is_empty()
         {
             true => api.fetch(Method::GET, DISK_PATH).await?,

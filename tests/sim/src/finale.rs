@@ -9,7 +9,6 @@ use roost_checker::history::{Answer, Op};
 use roost_cluster::ErasureWait;
 use roost_protocol::limits::STREAMING_SILENCE_MS;
 use roost_storage::retention::erasure::Obstacle;
-use roost_storage::store::NEWEST_VERSION;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use roost_cluster::SubmitError;
-use roost_storage::command::Command;
 use roost_storage::store::NEWEST_VERSION;
 
 use crate::epilogue::Epilogue;

@@ -17,11 +17,6 @@ const PROCESS: u64 = 30_000;
 
 pub(crate) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     while shared.is_running() {
-        if shared.cluster.is_upgrade_pending() {
-            // The first release has no feed.
-            tokio::time::sleep(Duration::from_millis(50)).await;
-            continue;
-        }
         let nodes = shared.cluster.numbers();
         let node = nodes[rng.random_range(0..nodes.len())];
         if read_page(&shared, node, false).await.is_err() {

@@ -20,7 +20,7 @@ const PAGE_SCANS: usize = 25;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ScanPosition {
     pub seq: u64,
-    pub(crate) after: Option<UserId>,
+    pub after: Option<UserId>,
 }
 
 impl ScanPosition {

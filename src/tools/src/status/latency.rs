@@ -6,7 +6,6 @@ use crate::survey::Answer;
 
 const COLUMNS: [&str; 4] = ["node", "round trip to", "sync", "peer-latency"];
 
-/// Prints nothing if all nodes run an earlier release.
 pub(super) fn print(answers: &[Answer]) {
     let mut rows = vec![COLUMNS.map(str::to_owned)];
     for status in statuses(answers) {
