@@ -18,7 +18,7 @@ pub const RETENTION_DRY_RUN_PATH: PathTemplate<1> =
 // Its JSON gives its `ETag`: keep the order of the fields.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[schema(as = RetentionLimits)]
+#[schema(as = Kept)]
 pub struct QueueLimits {
     /// Maximum items to keep; unlimited if absent.
     #[schema(minimum = 1)]
