@@ -251,7 +251,8 @@ def test_a_killed_leader_loses_no_notification(cluster: Cluster, senders: list[S
     delivered, failing, hanging, due = ([it.device() for it in senders] for _ in range(4))
     for device in failing:
         device.response = FAILURE
-    for device in hanging:
+    # What the leader delivered in its last half second would be repeated.
+    for device in [*hanging, *due]:
         device.gate.is_closed = True
     send_to_group(cluster, [*delivered, *failing, *hanging], "一", "二")
     for device in delivered:
@@ -262,7 +263,7 @@ def test_a_killed_leader_loses_no_notification(cluster: Cluster, senders: list[S
     send_to_group(cluster, due, "一", "二")
 
     cluster.kill(cluster.leader())
-    for device in [*failing, *hanging]:
+    for device in [*failing, *hanging, *due]:
         device.response, device.gate.is_closed = None, False
     for device in [*failing, *hanging, *due, *delivered]:
         device.expect_alerts("一", "二")
