@@ -43,7 +43,6 @@ impl Fixture {
         let node = TestNode::start().await;
         if marks {
             submit_command(&node, Command::Activate { version: 2 }).await;
-            // `Life` begins a new epoch.
             submit_command(&node, Command::BeginEpoch { id: 1 }).await;
         }
         send_text(&node, "before", 1..=5).await;

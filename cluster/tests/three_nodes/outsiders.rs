@@ -33,7 +33,7 @@ async fn an_outsider_gets_only_the_means_to_join_and_no_data_from_a_node_that_is
     }
     // The samples of calls come first, and end with a claim.
     let samples = fuzzing::samples();
-    let claim = samples.iter().position(|call| call[1] == 4).unwrap();
+    let claim = samples.iter().position(|call| call[1] == 19).unwrap();
     assert!(claim > 15);
     let notices = [&[1, 10, 0][..], &[1, 16, 0], &[1, 17], STATE];
     for call in samples[..=claim].iter().map(Vec::as_slice).chain(notices) {

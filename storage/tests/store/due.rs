@@ -17,7 +17,7 @@ use crate::support::*;
 pub(crate) const DAY: u64 = 24 * 60 * 60 * 1_000;
 const UNTIL_DELIVERED: Retention = Retention::UntilDelivered { ttl_ms: 30 * DAY };
 /// The version of a half-upgraded cluster, and the newest.
-const BOTH_VERSIONS: [u32; 2] = [version::RETENTION, NEWEST_VERSION];
+const BOTH_VERSIONS: [u32; 2] = [version::FLOOR, NEWEST_VERSION];
 
 pub(crate) fn node_at_version(version: u32) -> Node {
     let mut node = Node::new();

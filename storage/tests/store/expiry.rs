@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::engine::fjall::FjallEngine;
+use roost_storage::limits::STEP_COMMANDS;
 use roost_storage::messages::HistoryRange;
 use roost_storage::retention::{
-    EXPIRED_KEPT_MS, EXPIRY_STEP_SEGMENTS, ExpirySearch, MAX_EXPIRED_PER_COMMAND,
+    EXPIRED_KEPT_MS, ExpirySearch, MAX_EXPIRED_PER_COMMAND, ReleaseSearch,
 };
 use roost_storage::version;
 
+use crate::due::{node_at_version, propose};
 use crate::support::*;
 
 fn send_with_ttl(ttl: u64, to: &str, name: &str, text: &str) -> Command {
@@ -34,9 +36,18 @@ fn search(node: &Node, now_ms: u64) -> (usize, Vec<Command>) {
     (steps, commands)
 }
 
+/// Runs the scan that deletes the messages of deleted conversations.
+fn release_all(node: &mut Node) {
+    let mut search = ReleaseSearch::default();
+    while !search.has_ended() {
+        let commands = node.store.view(|view| view.needless(&mut search, 0)).unwrap();
+        propose(node, 0, commands);
+    }
+}
+
 #[test]
 fn what_expired_leaves_the_engine_and_no_reader_sees_a_difference() {
-    let mut node = Node::new();
+    let mut node = node_at_version(version::NEWEST);
     let id = node.group("alice", &["bob"]);
     node.run(send("alice", &id, "1", "it stays")).unwrap();
     node.run(send_with_ttl(1_000, &id, "2", "a short life")).unwrap();
@@ -50,6 +61,7 @@ fn what_expired_leaves_the_engine_and_no_reader_sees_a_difference() {
     assert_eq!(commands, [expire(&id, 2, 3)]);
 
     let mut expected_queue = node.queue("bob");
+    node.run_at(purge_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     for command in commands {
         assert_eq!(node.run_at(purge_ms, command), Ok(Reply::Deleted));
     }
@@ -94,16 +106,14 @@ fn a_clock_that_is_weeks_ahead_deletes_nothing() {
 }
 
 #[test]
-fn a_deleted_conversations_messages_go_once_a_checkpoint_knows_of_it() {
-    let mut node = Node::new();
+fn a_deleted_conversations_messages_leave_the_engine() {
+    let mut node = node_at_version(version::NEWEST);
     let id = node.group("alice", &["bob"]);
     node.run(send("alice", &id, "1", "a secret")).unwrap();
     node.store.checkpoint().unwrap();
     node.run(delete(&id)).unwrap();
-    assert_eq!(search(&node, 0), (1, vec![]));
     node.store.checkpoint().unwrap();
-    assert_eq!(search(&node, 0), (1, vec![expire(&id, 1, 1)]));
-    node.run(expire(&id, 1, 1)).unwrap();
+    release_all(&mut node);
     node.store.checkpoint().unwrap();
     assert!(!node.contains_text("a secret"));
     node.store.recount().unwrap();
@@ -127,9 +137,9 @@ fn an_expire_command_spares_unexpired_messages() {
 }
 
 #[test]
-fn a_scan_visits_every_segment_in_steps() {
-    let mut node = Node::new();
-    let count = EXPIRY_STEP_SEGMENTS + 1;
+fn a_scan_finds_every_expired_message_in_steps() {
+    let mut node = node_at_version(version::NEWEST);
+    let count = STEP_COMMANDS + 1;
     let mut ids = Vec::new();
     for n in 0..count {
         ids.push(node.group("alice", &["bob"]));
@@ -148,6 +158,7 @@ fn released_data_frees_disk_space_without_any_traffic() {
     let folder = tempfile::tempdir().unwrap();
     let engine = Arc::new(FjallEngine::open(folder.path()).unwrap());
     let mut node = Node::with(engine, options());
+    node.run(activate_version(version::NEWEST)).unwrap();
     let groups = [node.group("alice", &[]), node.group("alice", &[])];
     let mut noise = 1_u64;
     for n in 0..MESSAGES {
@@ -166,8 +177,7 @@ fn released_data_frees_disk_space_without_any_traffic() {
     node.store.checkpoint().unwrap();
     let full = disk_usage(folder.path());
     assert!(!node.store.is_reclaim_due());
-    let (_, commands) = search(&node, 0);
-    commands.into_iter().for_each(|command| drop(node.run(command)));
+    release_all(&mut node);
     node.store.checkpoint().unwrap();
     assert!(node.store.is_reclaim_due());
     node.store.reclaim().unwrap();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use roost_storage::command::{Actor, Batch};
+use roost_storage::command::{Actor, Batch, Command};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::store::{Payload, Upcoming};
@@ -34,7 +34,9 @@ fn wake_group_of(members: usize) {
     let restored = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
     node.reopen();
     let mut unprepared = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
-    let commands = vec![send("alice", &id, "1", "hi"), read("member-1", &id, 1)];
+    let read =
+        Command::ReadPrivately { user: user("member-1"), conversation: conversation(&id), seq: 1 };
+    let commands = vec![send("alice", &id, "1", "hi"), read];
     unprepared.apply_at(1, commands.clone());
     assert!(unprepared.store.cold_reads().missed > names.len() as u64);
 

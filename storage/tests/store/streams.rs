@@ -140,7 +140,6 @@ fn a_channel_from_before_the_upgrade_is_converted_while_people_write() {
         (new_node(version::PERMISSIONS), new_node(version::PERMISSIONS));
     let id = large_group(&mut unconverted, LARGE);
     large_group(&mut converted, LARGE);
-    assert_eq!(pending_commands(&converted), []);
     converted.run(activate_version(version::STREAMS)).unwrap();
     let mut steps = 0;
     while let Some(step) = pending_commands(&converted).pop() {

@@ -100,6 +100,6 @@ mod tests {
         let mut uncovered = everything();
         remove_covered(&mut uncovered, &format!("seed 1: ok\n{}\n", coverage.line()));
         let struck: Vec<_> = everything().difference(&uncovered).cloned().collect();
-        assert_eq!(struck, ["Command::Life", "Operation::Pin"]);
+        assert_eq!(struck, ["Command::BeginEpoch", "Operation::Pin"]);
     }
 }

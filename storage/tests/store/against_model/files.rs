@@ -20,7 +20,7 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
     }
     let references = model.file_references();
     store.view(|view| bucket(view, model)).unwrap();
-    store.view(|view| lifecycle(view, model, users, now_ms)).unwrap();
+    store.view(|view| lifecycle(view, model, users)).unwrap();
     for reader in users.iter().copied().map(Some).chain([None]) {
         let own =
             expected.iter().filter(|record| reader.is_none() || record.owner.as_ref() == reader);
@@ -58,6 +58,9 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
             );
         }
     }
+    if !store.is_below_floor() {
+        store.view(|view| lists(view, model, now_ms)).unwrap();
+    }
 }
 
 /// The bucket's setting, where each file is, and which objects are to be deleted.
@@ -94,7 +97,7 @@ fn bucket(view: &View<'_>, model: &Model) -> Result<(), Fault> {
 }
 
 /// Attempts, quotas, holds, and the lists of users and conversations.
-fn lifecycle(view: &View<'_>, model: &Model, users: &[&UserId], now_ms: u64) -> Result<(), Fault> {
+fn lifecycle(view: &View<'_>, model: &Model, users: &[&UserId]) -> Result<(), Fault> {
     let known = &model.lifecycle;
     for id in model.files().map(|(record, _)| record.upload.file.id) {
         let details = view.file_details(id)?;
@@ -134,6 +137,11 @@ fn lifecycle(view: &View<'_>, model: &Model, users: &[&UserId], now_ms: u64) -> 
             "files: of {user}"
         );
     }
+    Ok(())
+}
+
+/// The lists of each conversation's files. They need an index that old versions lack.
+fn lists(view: &View<'_>, model: &Model, now_ms: u64) -> Result<(), Fault> {
     let mut lists = BTreeMap::<_, Vec<_>>::new();
     for (holder, file) in model.file_references() {
         let (id, seq) = match &holder {

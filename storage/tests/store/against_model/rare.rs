@@ -10,7 +10,7 @@ use roost_storage::model::ConversationId;
 use roost_storage::reports::MessageReport;
 use roost_storage::retention::{RELEASE_STEP, Retention, RetentionLimits};
 use roost_storage::store::{MetadataKey, Thresholds};
-use roost_storage::version::CHECKED_DISCARDS;
+use roost_storage::version::FLOOR;
 
 use super::jobs::Job;
 use super::rig::{Harness, Medium, Setup, Step};
@@ -25,7 +25,7 @@ fn start() -> Harness {
         reads_lists_often: false,
         thresholds: Thresholds::SMALL,
     });
-    run(&mut harness, activate_version(CHECKED_DISCARDS)).expect("the version is known");
+    run(&mut harness, activate_version(FLOOR)).expect("the version is known");
     harness
 }
 

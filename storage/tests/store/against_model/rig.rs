@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::thread::{self, JoinHandle};
 
-use roost_storage::command::{Batch, Command, Outcome, Retired};
+use roost_storage::command::{Batch, Command, Outcome};
 use roost_storage::engine::Engine;
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::engine::memory::MemoryEngine;
@@ -121,7 +121,7 @@ fn apply_checking_prefetch(node: &mut Node, at_ms: u64, command: &Command) -> Ap
         Command::Post { payload, .. } | Command::PostKeepingUnread { payload, .. } => {
             matches!(payload, PostRequest::Message { .. })
         }
-        Command::Retired(Retired::Read { .. }) | Command::ReadPrivately { .. } => true,
+        Command::ReadPrivately { .. } => true,
         other => matches!(other, Command::Send { .. } | Command::Acknowledge { .. }),
     };
     // Any entry may trim the feed.

@@ -1,4 +1,4 @@
-//! Reference model: the preconditions of compare-and-set commands. `Note` compares a metadata record, and `Grounds`
+//! Reference model: the preconditions of compare-and-set commands. `Metadata` compares a metadata record, and `Grounds`
 //! rechecks the facts on which a policy allowed a command.
 
 use roost_storage::command::{Command, Condition, Ground, Outcome, Rejection};

@@ -194,7 +194,7 @@ fn private_words_are_found_in_every_spelling() {
     ] {
         assert_eq!(private_words(text).len(), 1, "{text}");
     }
-    for text in ["fn amend() {}", "Command::Wish", "f(\"patience\")", "// `neighbours.toml`"] {
+    for text in ["fn amend() {}", "Work::Mend", "f(\"patience\")", "// `neighbours.toml`"] {
         assert_eq!(private_words(text), [], "{text}");
     }
 }
