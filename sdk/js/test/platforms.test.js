@@ -189,6 +189,12 @@ for (const platform of PLATFORMS)
       await cluster.act(bob, 'send', { to: ann, body: 'in' })
       await until('his message', () => bodies(roost, bob).join() === 'out,in')
       assert.equal(roost.status.value.durable, false)
+      // A commit that has begun on the full storage goes on without the history.
+      const refusals = []
+      await until('a pause between two attempts', () => {
+        refusals.push(disk.refusals)
+        return refusals.at(-10) === disk.refusals
+      })
       disk.capacity = capacity
       await until('the commit', () => roost.status.value.durable)
       runtime.kill()

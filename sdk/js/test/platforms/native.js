@@ -19,6 +19,8 @@ export class Disk {
   capacity = 10 * 2 ** 20
   /** How often a value was stored or removed. */
   writes = 0
+  /** How often a value did not fit. */
+  refusals = 0
   /** Called after each write. */
   onwrite = () => {}
 
@@ -37,7 +39,10 @@ export class Disk {
     if (Buffer.byteLength(JSON.stringify(value)) > 2 ** 20) throw new Error('entry size limit reached')
     const old = this.items.get(key)
     const growth = Buffer.byteLength(key + value) - (old === undefined ? 0 : Buffer.byteLength(key + old))
-    if (growth > 0 && this.bytes + growth > this.capacity) throw new Error('exceed storage max size')
+    if (growth > 0 && this.bytes + growth > this.capacity) {
+      this.refusals += 1
+      throw new Error('exceed storage max size')
+    }
     this.items.set(key, Buffer.from(value).toString())
     this.#written()
   }
