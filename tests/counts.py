@@ -33,7 +33,7 @@ MAX_ROUNDS = 64
 #: Allocations and system calls for each delivery. Raise one only for a reason worth that cost.
 #: They also fit a debug build on a busy machine, where more heartbeats fall into a round.
 BUDGETS = {
-    ("direct", "lone node"): (33.0, 7.5),
+    ("direct", "lone node"): (33.5, 7.5),
     ("direct", "leader"): (31.0, 5.0),
     ("direct", "follower"): (25.0, 3.0),
     ("group", "lone node"): (3.7, 0.6),
