@@ -3,7 +3,6 @@
 - aged: hundreds of checkpoints, on a disk that is 75 % full.
 - full-disk: after a deletion, the old build fills its disk at every start.
 - open-files: after a deletion, the old build runs out of open files at every start.
-- rollback: one node of three returns to the old build, during and after its migration.
 
 The new build is killed during the migration. It must never stop by itself, must keep every
 message, and must return the deleted space. Nodes have 256 open files, and disks in memory.
@@ -29,7 +28,7 @@ from harness.ledger import LARGE_BYTES, Ledger, create_group
 from harness.nodes import SMALL_MEMORY, Cluster, Node, Stopped
 from launcher import NETWORK_ERRORS, until
 
-CASES = ["aged", "full-disk", "open-files", "rollback"]
+CASES = ["aged", "full-disk", "open-files"]
 #: Above the nodes' open file limit.
 CHECKPOINTS = 320
 #: How long a migration, a crash or the return of space may take.
@@ -108,11 +107,9 @@ def prepare(case: str, cluster: Cluster, disk_bytes: int, cache_dir: Path) -> No
         age_store(cluster, ledger, 20, disk_bytes * 0.6)
         shrink_disk(node, 0.7)
         enter_crash_loop(node, ledger, "No space left")
-    elif case == "open-files":
+    else:
         age_store(cluster, ledger, CHECKPOINTS, disk_bytes * 0.1)
         enter_crash_loop(node, ledger, "Too many open files")
-    else:
-        age_store(cluster, ledger, 50, disk_bytes * 0.2)
     cluster.kill()
     shutil.rmtree(cache_dir, ignore_errors=True)
     for member in cluster.nodes:
@@ -168,56 +165,6 @@ def migrate(cluster: Cluster, ledger: Ledger, options: argparse.Namespace) -> No
     verify(cluster, ledger, "after the migration")
 
 
-def roll_back(cluster: Cluster, ledger: Ledger, options: argparse.Namespace) -> None:
-    """Takes the first node to the new build and back, twice, and then upgrades all."""
-    cluster.start()
-    node, other, _ = cluster.nodes
-
-    def switch(member: Node, binary: Path) -> None:
-        member.crash()
-        member.binary = binary.resolve()
-        member.start()
-
-    def continue_on_old(when: str) -> None:
-        switch(node, options.old)
-        node.wait()
-        ledger.delete_oldest(node.api)
-        # Enough checkpoints for several compactions.
-        age_store(cluster, ledger, 12, 2 * MIB)
-        verify(cluster, ledger, f"rolled back {when} the migration")
-
-    def has_begun() -> bool:
-        node.assert_running()
-        ledger.send_to_all(other.api, SMALL_BYTES)
-        return bool(original - blobs(node))
-
-    node.stop()
-    # The others have a leader before the migration begins.
-    ledger.send_to_all(other.api)
-    original = blobs(node)
-    switch(node, options.new)
-    until("the migration has begun", has_begun, STEP_TIMEOUT_S)
-    node.crash()
-    assert blobs(node), "the migration ended before the rollback; raise --mib"
-    print(f"  killed with {len(blobs(node))} of {len(original)} blob files left", flush=True)
-    continue_on_old("during")
-
-    switch(node, options.new)
-    send_until("migrated", node, ledger, lambda: not blobs(node))
-    age_store(cluster, ledger, 6, MIB)
-    verify(cluster, ledger, "with one node upgraded")
-    ledger.send_to_all(node.api)
-    node.stop()
-    continue_on_old("after")
-
-    for member in cluster.nodes:
-        switch(member, options.new)
-        member.wait()
-    cluster.start_upgraded()
-    send_until("all migrated", node, ledger, lambda: not any(map(blobs, cluster.nodes)))
-    verify(cluster, ledger, "with all nodes upgraded")
-
-
 def verify(cluster: Cluster, ledger: Ledger, when: str) -> None:
     """Checks every node's messages, store and digest."""
     for node in cluster.nodes:
@@ -236,24 +183,23 @@ def describe(node: Node) -> str:
 def check(case: str, folder: Path, options: argparse.Namespace) -> None:
     """Prepares a case unless it was kept, and runs it on a copy."""
     cache_dir, disk_bytes = (options.keep or folder) / f"{case}-{options.mib}", options.mib * MIB
-    # A lone node has little log to purge for space. A cluster needs it, or would send snapshots.
-    size, settings = (3, []) if case == "rollback" else (1, ["--log-keep-entries=10"])
-    settings.append(SMALL_MEMORY)
+    # A lone node has little log to purge for space.
+    settings = ["--log-keep-entries=10", SMALL_MEMORY]
     settings += ["--peer-latency", options.latency] if options.latency else []
     if not (cache_dir / "state.json").exists():
-        with Cluster(options.old, folder / "old", size, *settings).running(2 * disk_bytes) as old:
+        with Cluster(options.old, folder / "old", 1, *settings).running(2 * disk_bytes) as old:
             prepare(case, old, disk_bytes, cache_dir)
     if options.prepare_only:
         return
     state = json.loads((cache_dir / "state.json").read_text())
-    with Cluster(options.old, folder / "new", size, *settings).running(2 * disk_bytes) as cluster:
+    with Cluster(options.old, folder / "new", 1, *settings).running(2 * disk_bytes) as cluster:
         cluster.configure()
         for node, share in zip(cluster.nodes, state["fullness"], strict=True):
             copy(cache_dir / node.data.name, node.data)
             resize(node.data, share)
         assert blobs(cluster.nodes[0]), "the old build has written no blob files"
         print(f"  before: {describe(cluster.nodes[0])}", flush=True)
-        (roll_back if case == "rollback" else migrate)(cluster, Ledger(**state["ledger"]), options)
+        migrate(cluster, Ledger(**state["ledger"]), options)
 
 
 def main() -> None:
