@@ -190,7 +190,7 @@ for (const platform of PLATFORMS)
       await until('his message', () => bodies(roost, bob).join() === 'out,in')
       assert.equal(roost.status.value.durable, false)
       // A commit that has begun on the full storage goes on without the history.
-      const refusals = []
+      const refusals = [disk.refusals]
       await until('a pause between two attempts', () => {
         refusals.push(disk.refusals)
         return refusals.at(-10) === disk.refusals
