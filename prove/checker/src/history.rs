@@ -56,8 +56,9 @@ pub struct Event {
 }
 
 /// A client operation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(tag = "f", rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Op {
     /// Creates a group; `members` includes the owner.
     Create {
@@ -299,8 +300,6 @@ pub enum Op {
         /// The query.
         text: String,
     },
-    /// The cluster behaves as an older release until the `ok`: a call that begins earlier may take effect twice.
-    Upgrade {},
     /// Limits how much queues keep.
     LimitQueue {
         /// The queue's owner; `None` for all queues.
@@ -403,6 +402,19 @@ pub struct History {
     pub events: Vec<Event>,
 }
 
+/// An injected fault.
+#[derive(Debug)]
+pub struct Fault {
+    /// What was done.
+    pub name: String,
+    /// To which nodes.
+    pub nodes: Vec<u64>,
+    /// When it began.
+    pub began_ns: u64,
+    /// When it ended, if it did.
+    pub ended_ns: Option<u64>,
+}
+
 impl History {
     /// Reads JSON lines; empty lines are passed over.
     ///
@@ -431,6 +443,22 @@ impl History {
             write_event(event, &mut out)?;
         }
         Ok(())
+    }
+
+    /// The faults, in the order in which they began.
+    pub fn faults(&self) -> Vec<Fault> {
+        let faults = self.events.iter().filter_map(|event| {
+            let Some(Op::Fault { name, nodes }) = &event.op else { return None };
+            let end = self.events.iter().find(|it| it.call == event.call && it.op.is_none());
+            let ended_ns = end.map(|end| end.time_ns);
+            Some(Fault {
+                name: name.clone(),
+                nodes: nodes.clone(),
+                began_ns: event.time_ns,
+                ended_ns,
+            })
+        });
+        faults.collect()
     }
 }
 

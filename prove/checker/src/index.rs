@@ -5,6 +5,7 @@ pub(crate) mod causes;
 pub(crate) mod changes;
 mod delivery;
 mod groups;
+pub(crate) mod views;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -15,6 +16,7 @@ use self::bounds::Bounds;
 use self::changes::Changes;
 use self::delivery::Receivers;
 use self::groups::{Change, Group};
+use self::views::Observation;
 use crate::history::{Answer, Event, History, Op, Stage};
 
 /// A message's identity: its sender and client ID.
@@ -249,30 +251,18 @@ impl<'h> Index<'h> {
                     // A node that is behind may still show it.
                     *first = (item, seen.event);
                 }
-                if let Some((conversation, message)) = content_of(item) {
-                    let messages = self.conversations.entry(conversation).or_default();
-                    messages.entry(message.seq).or_insert((message, seen.event));
-                    let position = (conversation, message.seq);
-                    if message_of(item).is_some() {
-                        self.queue_seqs
-                            .entry((seen.user, position))
-                            .or_insert((item.seq, seen.event));
-                    }
-                    let key = self.key(conversation, message);
-                    let positions = self.positions.entry(key).or_default();
-                    positions.entry(position).or_insert((message.at_ms, seen.event));
+                if let Some((conversation, message)) = message_of(item) {
+                    let key = (seen.user, (conversation, message.seq));
+                    self.queue_seqs.entry(key).or_insert((item.seq, seen.event));
                 }
             }
         }
-        for seen in &self.histories {
-            for message in seen.messages {
-                let messages = self.conversations.entry(seen.conversation).or_default();
-                messages.entry(message.seq).or_insert((message, seen.event));
-                let key = self.key(seen.conversation, message);
-                let positions = self.positions.entry(key).or_default();
-                let position = (seen.conversation, message.seq);
-                positions.entry(position).or_insert((message.at_ms, seen.event));
-            }
+        for Observation { conversation, message, event, .. } in self.observations() {
+            let messages = self.conversations.entry(conversation).or_default();
+            messages.entry(message.seq).or_insert((message, event));
+            let key = self.key(conversation, message);
+            let positions = self.positions.entry(key).or_default();
+            positions.entry((conversation, message.seq)).or_insert((message.at_ms, event));
         }
     }
 

@@ -30,10 +30,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let report = check(&history);
     if let Some(folder) = &arguments.svg {
         fs::create_dir_all(folder)?;
-        for (n, violation) in report.violations.iter().enumerate() {
-            let name = format!("{n:02}-{}.svg", violation.anomaly.replace(' ', "-"));
-            fs::write(folder.join(name), svg::draw(&history, violation))?;
-        }
+        svg::write_all(&history, &report, folder)?;
     }
     std::io::stdout().write_all(report.text(&history).as_bytes())?;
     Ok(ExitCode::from(match report.verdict() {

@@ -133,45 +133,7 @@ impl Report {
 impl Op {
     /// The name, as `f` in JSON.
     pub fn name(&self) -> &'static str {
-        match self {
-            Self::Create { .. } => "create",
-            Self::Send { .. } => "send",
-            Self::AddMembers { .. } => "add_members",
-            Self::RemoveMembers { .. } => "remove_members",
-            Self::Leave { .. } => "leave",
-            Self::Pull { .. } => "pull",
-            Self::Push { .. } => "push",
-            Self::Ack { .. } => "ack",
-            Self::Connect { .. } => "connect",
-            Self::History { .. } => "history",
-            Self::Follow { .. } => "follow",
-            Self::Status { .. } => "status",
-            Self::Fault { .. } => "fault",
-            Self::Edit { .. } => "edit",
-            Self::Recall { .. } => "recall",
-            Self::React { .. } => "react",
-            Self::SetRetention { .. } => "set_retention",
-            Self::Ban { .. } => "ban",
-            Self::Clear { .. } => "clear",
-            Self::HidePast { .. } => "hide_past",
-            Self::ShowPast { .. } => "show_past",
-            Self::Relate { .. } => "relate",
-            Self::Thread { .. } => "thread",
-            Self::Append { .. } => "append",
-            Self::Piece { .. } => "piece",
-            Self::Search { .. } => "search",
-            Self::Upgrade { .. } => "upgrade",
-            Self::LimitQueue { .. } => "limit_queue",
-            Self::DeleteConversation { .. } => "delete_conversation",
-            Self::DeleteUser { .. } => "delete_user",
-            Self::RemoveDevice { .. } => "remove_device",
-            Self::SetWebhook { .. } => "set_webhook",
-            Self::RemoveWebhook { .. } => "remove_webhook",
-            Self::Webhook { .. } => "webhook",
-            Self::Evict { .. } => "evict",
-            Self::Clock { .. } => "clock",
-            Self::Other { .. } => "other",
-        }
+        self.into()
     }
 }
 

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
+use std::path::Path;
+use std::{fs, io};
 
-use crate::history::{Event, History, Op, Stage};
-use crate::report::Violation;
+use crate::history::{Event, Fault, History, Op, Stage};
+use crate::report::{Report, Violation};
 
 const WIDTH: f64 = 1100.0;
 const LEFT_MARGIN: f64 = 130.0;
@@ -53,7 +55,11 @@ pub fn draw(history: &History, violation: &Violation) -> String {
         escape(violation.anomaly),
         escape(&violation.what)
     );
-    for (name, begin, end) in faults(history, from, to) {
+    for Fault { name, nodes, began_ns: begin, ended_ns } in history.faults() {
+        let end = ended_ns.unwrap_or(to);
+        if begin > to || end < from {
+            continue;
+        }
         let (left, right) = (x(begin), x(end).max(x(begin) + MIN_BAR));
         let _ = writeln!(
             out,
@@ -62,7 +68,7 @@ pub fn draw(history: &History, violation: &Violation) -> String {
             right - left,
             height - TOP_MARGIN - 4.0,
             TOP_MARGIN - 26.0,
-            escape(&name)
+            escape(&format!("{name} {nodes:?}"))
         );
     }
     for bar in &bars {
@@ -77,6 +83,15 @@ pub fn draw(history: &History, violation: &Violation) -> String {
         to as f64 / 1e9
     );
     out
+}
+
+/// Draws each violation of a report into its own file in `folder`.
+pub fn write_all(history: &History, report: &Report, folder: &Path) -> io::Result<()> {
+    for (n, violation) in report.violations.iter().enumerate() {
+        let name = format!("{n:02}-{}.svg", violation.anomaly.replace(' ', "-"));
+        fs::write(folder.join(name), draw(history, violation))?;
+    }
+    Ok(())
 }
 
 fn draw_bar(out: &mut String, bar: &Bar<'_>, top: f64, x: &impl Fn(u64) -> f64) {
@@ -146,22 +161,7 @@ fn detail(event: &Event) -> String {
     value.unwrap_or_default().replace(['"', '{', '}'], "")
 }
 
-/// The faults that overlap a time, as (name, begin, end).
-fn faults(history: &History, from: u64, to: u64) -> Vec<(String, u64, u64)> {
-    let mut open: BTreeMap<u64, (String, u64)> = BTreeMap::new();
-    let mut all = Vec::new();
-    for event in &history.events {
-        if let Some(Op::Fault { name, nodes }) = &event.op {
-            open.insert(event.call, (format!("{name} {nodes:?}"), event.time_ns));
-        } else if let Some((name, begin)) = open.remove(&event.call) {
-            all.push((name, begin, event.time_ns));
-        }
-    }
-    all.extend(open.into_values().map(|(name, begin)| (name, begin, to)));
-    all.retain(|(_, begin, end)| *begin <= to && *end >= from);
-    all
-}
-
-fn escape(text: &str) -> String {
+/// Escapes a text for SVG or HTML.
+pub fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }

@@ -8,8 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use parking_lot::Mutex;
+use rand::Rng as _;
+use rand::rngs::StdRng;
+use reqwest::Method;
 use roost_client::protocol::Token;
 use roost_client::{ConnectOptions, Endpoint, Transport, Trust};
 use rustix::process::{Pid, Signal, kill_process};
@@ -31,7 +34,6 @@ mod planned;
 mod replacing;
 mod roles;
 mod backups;
-mod versions;
 
 pub(crate) use backups::CompletedBackup;
 pub(crate) use corruption::Damage;
@@ -132,6 +134,11 @@ impl Cluster {
     /// The nodes' numbers, from 1.
     pub(crate) fn numbers(&self) -> Vec<u64> {
         (1..=self.nodes.len() as u64).collect()
+    }
+
+    /// A random node.
+    pub(crate) fn any_node(&self, rng: &mut StdRng) -> u64 {
+        rng.random_range(0..self.nodes.len()) as u64 + 1
     }
 
     fn node(&self, node: u64) -> &Mutex<Node> {
@@ -399,8 +406,8 @@ impl Cluster {
 
     /// Makes a GET request to a node's HTTP API.
     pub(crate) async fn get(&self, node: u64, path: &str) -> anyhow::Result<Value> {
-        let url = format!("http://{}:{CLIENT_PORT}{path}", network::address(node));
-        let answer = self.http.get(url).bearer_auth(&self.admin).send().await?;
+        let answer =
+            self.raw_request(node, Method::GET, path).bearer_auth(&self.admin).send().await?;
         Ok(answer.error_for_status()?.json().await?)
     }
 
@@ -439,19 +446,14 @@ impl Cluster {
 
     /// Waits until a node says that it can serve.
     pub(crate) async fn await_ready(&self, node: u64) -> anyhow::Result<()> {
-        let url = format!("http://{}:{CLIENT_PORT}/readyz", network::address(node));
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            let answer = self.http.get(&url).send().await;
-            if answer.is_ok_and(|answer| answer.status().is_success()) {
-                return Ok(());
-            }
-            if Instant::now() > deadline {
-                self.poll_exits();
-                bail!("node {node} is not ready after {TIMEOUT:?}");
-            }
-            tokio::time::sleep(POLL).await;
+        let ask = || async {
+            Ok(self.raw_request(node, Method::GET, "/readyz").send().await?.error_for_status()?)
+        };
+        if retry(ask).await.is_err() {
+            self.poll_exits();
+            bail!("node {node} is not ready after {TIMEOUT:?}");
         }
+        Ok(())
     }
 
     /// Restarts a node whenever it exits, until a condition holds. Later exits are unexpected.
@@ -476,8 +478,7 @@ impl Cluster {
 
     /// Waits until all nodes have reached the same entry.
     pub(crate) async fn await_convergence(&self) -> anyhow::Result<()> {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
+        retry(|| async {
             let mut applied = Vec::new();
             for node in self.numbers() {
                 let status = self.status(node).await;
@@ -485,13 +486,24 @@ impl Cluster {
                 applied.push((status.map(|status| status["applied"].clone()), digest));
             }
             let known = applied[0].0.is_some() && applied[0].0 == applied[0].1;
-            if known && applied.iter().all(|one| *one == applied[0]) {
-                return Ok(());
-            }
-            if Instant::now() > deadline {
-                bail!("the nodes do not come to stand at one entry: {applied:?}");
-            }
-            tokio::time::sleep(POLL).await;
+            let agree = known && applied.iter().all(|one| *one == applied[0]);
+            ensure!(agree, "the nodes do not come to stand at one entry: {applied:?}");
+            Ok(())
+        })
+        .await
+    }
+}
+
+/// Repeats an attempt until it succeeds, or returns its error once [`TIMEOUT`] has passed.
+pub(crate) async fn retry<T, F>(attempt: impl Fn() -> F) -> anyhow::Result<T>
+where
+    F: Future<Output = anyhow::Result<T>>,
+{
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        match attempt().await {
+            Err(_) if Instant::now() <= deadline => tokio::time::sleep(POLL).await,
+            result => return result,
         }
     }
 }

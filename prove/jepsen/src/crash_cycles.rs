@@ -103,11 +103,9 @@ fn run_crash_cycles<S: Subject>(
     let output_path = folder.with_extension("said");
     for cycle in 1..=CRASH_CYCLES {
         let mut faults = Vec::new();
-        let from = subject.next();
-        let spawn = |subcommand, output_path: &Path| {
-            spawn_child(subcommand, options.engine, folder, seed, from, output_path)
-        };
-        let mut writer = spawn(S::WRITER, &output_path)?;
+        let part =
+            Part { engine: options.engine, folder: folder.to_owned(), seed, from: subject.next() };
+        let mut writer = spawn_child(S::WRITER, &part, &output_path)?;
         sleep(Duration::from_millis(rng.random_range(100..1_500)));
         if !options.roomy && rng.random_bool(0.4) {
             disk.fill(rng.random_range(0..400_000));
@@ -123,7 +121,7 @@ fn run_crash_cycles<S: Subject>(
             faults.push("power lost");
         }
         parse_writer_output(&mut subject, seed, &fs::read_to_string(&output_path)?)?;
-        let mut reader = spawn(S::READER, &output_path)?;
+        let mut reader = spawn_child(S::READER, &part, &output_path)?;
         let hangs = !wait_or_kill(&mut reader)?;
         let output = reader.wait_with_output()?;
         let before = subject.next();
@@ -163,18 +161,11 @@ fn wait_or_kill(process: &mut Child) -> anyhow::Result<bool> {
 }
 
 /// Spawns this program as a writer or reader. Its output goes to a file, which cannot block as a pipe would.
-fn spawn_child(
-    subcommand: &str,
-    engine: EngineKind,
-    folder: &Path,
-    seed: u64,
-    from: u64,
-    output: &Path,
-) -> anyhow::Result<Child> {
+fn spawn_child(subcommand: &str, part: &Part, output: &Path) -> anyhow::Result<Child> {
     Process::new(std::env::current_exe()?)
-        .args([subcommand, engine.as_str()])
-        .arg(folder)
-        .args([seed.to_string(), from.to_string()])
+        .args([subcommand, part.engine.as_str()])
+        .arg(&part.folder)
+        .args([part.seed.to_string(), part.from.to_string()])
         .env("RUST_BACKTRACE", "0")
         .stdout(File::create(output)?)
         .stderr(Stdio::piped())

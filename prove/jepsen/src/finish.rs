@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use reqwest::{Method, StatusCode};
 use roost_checker::{Answer, Op};
-use roost_client::protocol::{History, HistoryPage, Item, Message, Response, build};
+use roost_client::protocol::{History, HistoryPage, QueuePage, Response, build};
 use roost_client::{Calls as _, Connection, Transport};
 use serde_json::Value;
 
@@ -55,31 +55,15 @@ async fn read_queues(shared: &Shared, node: u64, all_users: &[String]) -> anyhow
 async fn read_queue(shared: &Shared, node: u64, user: &str) -> anyhow::Result<()> {
     let mut after = 0;
     loop {
-        let op = Op::Pull {
-            user: user.to_owned(),
-            after,
-            linearizable: false,
-            applied: None,
-            last: true,
-        };
+        let name = user.to_owned();
+        let op = Op::Pull { user: name, after, linearizable: false, applied: None, last: true };
         let ticket = shared.recorder.invoke(READER, node, op);
         let path = format!("/v1/users/{user}/queue?after={after}&limit=500&local=true");
-        let mut page = shared.cluster.get(node, &path).await?;
-        let items: Vec<Item> = serde_json::from_value(page["items"].take())?;
-        let more = page["more"].as_bool().context("a page says whether there is more")?;
-        let last = items.last().map(|item| item.seq);
-        let answer = Answer::Items {
-            items,
-            head: number(&page["head"])?,
-            tail: number(&page["tail"])?,
-            more,
-            applied: number(&page["applied"])?,
-        };
-        shared.recorder.ok(ticket, answer);
-        match last {
-            Some(last) if more => after = last,
-            _ => return Ok(()),
-        }
+        let page: QueuePage = serde_json::from_value(shared.cluster.get(node, &path).await?)?;
+        let last = page.items.last().map(|item| item.seq).filter(|_| page.more);
+        shared.recorder.ok(ticket, Answer::of(&Response::QueuePage(page)));
+        let Some(last) = last else { return Ok(()) };
+        after = last;
     }
 }
 
@@ -105,16 +89,10 @@ async fn read_groups(shared: &Shared, node: u64) -> anyhow::Result<()> {
                 limit: Some(500)
             });
             let page = connection.history(request).await?;
-            let last = page.messages.last().map(|message: &Message| message.seq);
-            let more = page.more;
-            shared.recorder.ok(
-                ticket,
-                Answer::Messages { messages: page.messages, more, applied: page.applied },
-            );
-            match last {
-                Some(last) if more => after = last,
-                _ => break,
-            }
+            let last = page.messages.last().map(|message| message.seq).filter(|_| page.more);
+            shared.recorder.ok(ticket, Answer::of(&Response::HistoryPage(page)));
+            let Some(last) = last else { break };
+            after = last;
         }
     }
     Ok(())

@@ -5,7 +5,7 @@ use std::process::Command as Process;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use clap::{Args, Parser, Subcommand, ValueEnum as _};
+use clap::{Parser, Subcommand, ValueEnum as _};
 
 use crate::crash_cycles;
 use crate::lasting::Lasting;
@@ -43,7 +43,7 @@ pub(crate) enum Command {
 }
 
 /// A run.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Parser)]
 pub(crate) struct Options {
     /// The server to test; built in release mode if none is named
     #[arg(long, env = "ROOST_JEPSEN_BINARY")]

@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-use roost_checker::{Event, History, Op, Stage};
+use roost_checker::history::Fault;
+use roost_checker::svg::escape;
 
 use crate::options::Options;
 use crate::tried::Gap;
@@ -23,29 +24,8 @@ pub(crate) struct RoundResult<'a> {
     pub(crate) text: &'a str,
 }
 
-/// A fault, with the seconds at which it began and ended.
-pub(crate) struct Row {
-    name: String,
-    nodes: Vec<u64>,
-    began: f64,
-    ended: Option<f64>,
-}
-
-/// The faults of a history, in their order.
-pub(crate) fn faults(history: &History) -> Vec<Row> {
-    let seconds = |event: &Event| event.time_ns as f64 / 1e9;
-    let invocations = history.events.iter().filter(|event| event.stage == Stage::Invoke);
-    let rows = invocations.filter_map(|event| {
-        let Some(Op::Fault { name, nodes }) = &event.op else { return None };
-        let is_end = |other: &&Event| other.call == event.call && other.stage != Stage::Invoke;
-        let ended = history.events.iter().find(is_end).map(seconds);
-        Some(Row { name: name.clone(), nodes: nodes.clone(), began: seconds(event), ended })
-    });
-    rows.collect()
-}
-
 /// Writes the page.
-pub(crate) fn write(result: &RoundResult<'_>, faults: &[Row]) -> String {
+pub(crate) fn write(result: &RoundResult<'_>, faults: &[Fault]) -> String {
     let RoundResult { options, seed, passed, problems, tried, gaps, text } = result;
     let (colour, verdict) = match passed {
         true => ("#1a7f37", "Every promise was kept"),
@@ -64,36 +44,32 @@ pub(crate) fn write(result: &RoundResult<'_>, faults: &[Row]) -> String {
     // Writing to a string cannot fail.
     if !problems.is_empty() {
         let items: String =
-            problems.iter().map(|problem| format!("<li>{}</li>", escaped(problem))).collect();
+            problems.iter().map(|problem| format!("<li>{}</li>", escape(problem))).collect();
         let _ = writeln!(page, "<ul>{items}</ul>");
     }
     page += "<table><tr><th>second</th><th>until</th><th>fault</th><th>nodes</th></tr>\n";
-    for Row { name, nodes, began, ended } in faults {
+    for Fault { name, nodes, began_ns, ended_ns } in faults {
+        let began = *began_ns as f64 / 1e9;
         let nodes = nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
-        let until = ended.map_or_else(|| "the end".to_owned(), |ended| format!("{ended:.1}"));
-        let name = escaped(name);
+        let until = ended_ns.map_or("the end".to_owned(), |ns| format!("{:.1}", ns as f64 / 1e9));
+        let name = escape(name);
         let _ = writeln!(
             page,
             "<tr><td>{began:.1}</td><td>{until}</td><td>{name}</td><td>{nodes}</td></tr>"
         );
     }
     let _ =
-        writeln!(page, "</table>\n<h2>Operations that succeeded</h2>\n<p>{}</p>", escaped(tried));
+        writeln!(page, "</table>\n<h2>Operations that succeeded</h2>\n<p>{}</p>", escape(tried));
     page += "<h2>What this run did not try</h2>\n<p>The verdict says nothing about these.</p>\n";
     for Gap { title, names } in *gaps {
-        let items: String =
-            names.iter().map(|name| format!("<li>{}</li>", escaped(name))).collect();
+        let items: String = names.iter().map(|name| format!("<li>{}</li>", escape(name))).collect();
         let _ = writeln!(page, "<h3>{title}</h3>\n<ul style=\"columns:2\">{items}</ul>");
     }
     let _ = writeln!(
         page,
         "<h2>Report</h2>\n<pre>{}</pre>\n<p>The same faults again: <code>--seed {seed}</code>. When each one meets which call, the machine \
          decides. Beside this page lie the history of all calls and the nodes' logs.</p></html>",
-        escaped(text)
+        escape(text)
     );
     page
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }

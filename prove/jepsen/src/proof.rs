@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use clap::Parser as _;
 
 use crate::disk::LossyDisk;
-use crate::lasting::Lasting;
 use crate::nemesis::Kind;
 use crate::options::Options;
 use crate::run::print_line;
@@ -93,26 +93,8 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
         print_line(&format!("this machine allows no {what}"));
     }
     let Proof { program, time, nodes, seed, out } = proof;
-    let options = Options {
-        binary: Some(program),
-        before: None,
-        nodes,
-        replicas: 0,
-        time,
-        rounds: 1,
-        faults,
-        all: false,
-        except: Vec::new(),
-        together: false,
-        seed,
-        engine: "fjall".to_owned(),
-        dirty_bytes: "16MiB".to_owned(),
-        log_keep_entries: 1_000,
-        out,
-        users: 9,
-        think_ms: 60,
-        lasting: Lasting::default(),
-    };
+    let defaults = Options::try_parse_from(["prove"])?;
+    let options = Options { binary: Some(program), nodes, time, faults, seed, out, ..defaults };
     block_on(run::run_in(options, scratch))
 }
 

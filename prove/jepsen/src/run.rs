@@ -140,18 +140,11 @@ async fn run_workload(
     problems.extend(cluster.take_exits());
 
     let history = recorder.history()?;
-    let faults = page::faults(&history);
-    let report = tokio::task::spawn_blocking(move || {
-        let report = check(&history);
-        (report.text(&history), report.verdict(), draw(&report, &history), report)
-    })
-    .await
-    .context("the checker panicked")?;
-    let (text, verdict, diagrams, report) = report;
-    let passed = verdict == Verdict::Valid && problems.is_empty();
-    for (name, diagram) in diagrams {
-        fs::write(out.join(name), diagram)?;
-    }
+    let checked = tokio::task::spawn_blocking(move || (check(&history), history)).await;
+    let (report, history) = checked.context("the checker panicked")?;
+    let passed = report.verdict() == Verdict::Valid && problems.is_empty();
+    svg::write_all(&history, &report, out)?;
+    let text = report.text(&history);
     let text = format!("{}{}{text}", format_stats(&stats), lines("other: ", &problems));
     let gaps = shared.tried.gaps(&options.kinds(), &stats.kinds);
     let untried = gaps.iter().map(|gap| format!("{}: {}", gap.title, gap.names.join("; ")));
@@ -168,21 +161,13 @@ async fn run_workload(
         gaps: &gaps,
         text: &text,
     };
-    let page = page::write(&round_result, &faults);
+    let page = page::write(&round_result, &history.faults());
     fs::write(out.join("report.html"), page)?;
     if !passed {
         print_line(&format!("NOT SOUND, seed {seed}; see {}", out.display()));
     }
-    drop(report);
-    Ok(passed)
-}
 
-fn draw(report: &roost_checker::Report, history: &roost_checker::History) -> Vec<(String, String)> {
-    let diagrams = report.violations.iter().enumerate().map(|(n, violation)| {
-        let name = format!("{n:02}-{}.svg", violation.anomaly.replace(' ', "-"));
-        (name, svg::draw(history, violation))
-    });
-    diagrams.collect()
+    Ok(passed)
 }
 
 fn format_stats(stats: &FaultStats) -> String {

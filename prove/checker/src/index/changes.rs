@@ -110,7 +110,6 @@ pub(crate) struct Changes<'h> {
     /// Clock readings, by event index.
     clocks: Vec<(usize, u64)>,
     newest_stamp_ms: u64,
-    upgrade: Option<Effect>,
 }
 
 impl<'h> Changes<'h> {
@@ -176,7 +175,6 @@ impl<'h> Changes<'h> {
                 self.limits.push(QueueLimit { user, items: *items, ms: *ms, begin });
             }
             Op::Evict {} => self.evictions.push(effect),
-            Op::Upgrade {} => self.upgrade = Some(effect),
             Op::Clock { latest_ms } => self.clocks.push((call.begin, *latest_ms)),
             _ => {}
         }
@@ -188,11 +186,6 @@ impl<'h> Changes<'h> {
 
     fn conversation(&mut self, conversation: &'h str) -> &mut ConversationChanges<'h> {
         self.conversations.entry(conversation).or_default()
-    }
-
-    /// Whether the cluster may still have behaved as an older release at this event.
-    pub(crate) fn is_before_upgrade(&self, event: usize) -> bool {
-        self.upgrade.is_some_and(|upgrade| !upgrade.is_before(event))
     }
 
     /// Whether a user's deletion may have begun before this event.

@@ -64,19 +64,10 @@ fn check_final_reads<'h>(
 /// Computes the sequence that each queue must reach at each applied index, and checks every page against it.
 fn check_by_applied_index(index: &Index<'_>, report: &mut Report) {
     let mut required_tails: HashMap<&str, Vec<(u64, u64, usize)>> = HashMap::new();
-    for call in &index.calls {
-        let (
-            Op::Send { .. },
-            Some(Answer::Sent { conversation, seq, applied, duplicate: false, .. }),
-            Some(end),
-        ) = (call.op, call.answer, call.end)
-        else {
-            continue;
-        };
-        for recipient in index.candidates(call.op) {
-            let position = (recipient, (conversation.as_str(), *seq));
-            if let Some(&(seq, _)) = index.queue_seqs.get(&position) {
-                required_tails.entry(recipient).or_default().push((*applied, seq, end));
+    for ack in index.acks().filter(|ack| !ack.is_duplicate) {
+        for recipient in index.candidates(ack.call.op) {
+            if let Some(&(seq, _)) = index.queue_seqs.get(&(recipient, ack.position)) {
+                required_tails.entry(recipient).or_default().push((ack.applied, seq, ack.end));
             }
         }
     }

@@ -21,17 +21,9 @@ struct Device {
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    let mut steps: Vec<(usize, bool, usize)> = Vec::new();
-    for (at, call) in index.calls.iter().enumerate() {
-        if matches!(call.op, Op::Ack { .. } | Op::Connect { .. }) {
-            steps.push((call.begin, false, at));
-            steps.extend(call.end.map(|end| (end, true, at)));
-        }
-    }
-    steps.sort_unstable();
     let mut devices: HashMap<(&str, &str), Device> = HashMap::new();
     let mut floors: HashMap<usize, (u64, usize)> = HashMap::new();
-    for (event, is_end, at) in steps {
+    for (event, is_end, at) in index.steps() {
         let call = &index.calls[at];
         let (Op::Ack { user, device, .. } | Op::Connect { user, device, .. }) = call.op else {
             continue;

@@ -14,6 +14,7 @@ use roost_protocol::{Item, ItemContent};
 
 use crate::history::{Answer, Op};
 use crate::index::causes::{Location, Miss, Unexplained};
+use crate::index::views::Ack;
 use crate::index::{Index, Position, message_of, position_of};
 use crate::report::Report;
 
@@ -73,14 +74,8 @@ fn check_queue_items(index: &Index<'_>, report: &mut Report) {
                     let position = (conversation.as_str(), message.seq);
                     if !index.may_be_recalled(position, seen.event) {
                         let anomaly = "recalled without a cause";
-                        report_missing(
-                            index,
-                            report,
-                            anomaly,
-                            position,
-                            miss,
-                            &Unexplained::NoCause,
-                        );
+                        let reason = Unexplained::NoCause;
+                        report_missing(index, report, anomaly, position, miss, &reason);
                     }
                 }
                 _ => {}
@@ -126,19 +121,13 @@ fn check_expired_item<'h>(index: &Index<'h>, report: &mut Report, known: &'h Ite
 /// Acknowledged messages that a recipient's queue never showed: one of the items that could be it must have a cause.
 fn check_unobserved_messages(index: &Index<'_>, report: &mut Report) {
     let mut checked = HashSet::new();
-    for call in &index.calls {
-        let (Some(Answer::Sent { conversation, seq, applied, .. }), Some(end)) =
-            (call.answer, call.end)
-        else {
-            continue;
-        };
-        let position = (conversation.as_str(), *seq);
+    for Ack { call, end, position, applied, .. } in index.acks() {
         let Some(stored) = index.stored.get(&position).filter(|_| checked.insert(position)) else {
             continue;
         };
         for user in index.recipients(call.op, (stored.begin, end)) {
             if !index.queue_seqs.contains_key(&(user, position))
-                && let Some(highest) = index.max_queue_seq(user, position, *applied)
+                && let Some(highest) = index.max_queue_seq(user, position, applied)
                 && let Some((anomaly, miss, reason)) =
                     find_anomaly(index, user, position, highest, end)
             {
@@ -177,12 +166,8 @@ fn find_anomaly<'h>(
 /// Checks history pages for omissions: before their last message, and after it if `more` is false.
 fn check_history_pages(index: &Index<'_>, report: &mut Report) {
     let mut acknowledged: HashMap<&str, BTreeMap<u64, (u64, usize)>> = HashMap::new();
-    for call in &index.calls {
-        if let (Some(Answer::Sent { conversation, seq, applied, .. }), Some(end)) =
-            (call.answer, call.end)
-        {
-            acknowledged.entry(conversation).or_default().entry(*seq).or_insert((*applied, end));
-        }
+    for Ack { end, position: (conversation, seq), applied, .. } in index.acks() {
+        acknowledged.entry(conversation).or_default().entry(seq).or_insert((applied, end));
     }
     let mut checked = HashSet::new();
     for call in &index.calls {

@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::history::{Answer, Op};
-use crate::index::{Call, Index};
+use crate::index::Index;
+use crate::index::views::Ack;
 use crate::report::Report;
 
 const GUARANTEE: u8 = 19;
@@ -59,8 +60,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     }
     for consumer in consumers.values() {
         if let Some(drained_at) = consumer.drained_at {
-            for call in &index.calls {
-                check_undelivered(index, report, consumer, drained_at, call);
+            for ack in index.acks().filter(|ack| !ack.is_duplicate) {
+                check_undelivered(index, report, consumer, drained_at, &ack);
             }
         }
     }
@@ -99,22 +100,16 @@ fn check_undelivered(
     report: &mut Report,
     consumer: &Consumer<'_>,
     drained_at: usize,
-    call: &Call<'_>,
+    ack: &Ack<'_, '_>,
 ) {
-    let (Some(Answer::Sent { conversation, seq, duplicate: false, .. }), Some(end)) =
-        (call.answer, call.end)
-    else {
-        return;
-    };
+    let Ack { call, end, position, .. } = *ack;
     let is_required = call.begin > consumer.subscribed_at && end < drained_at;
-    let position = (conversation.as_str(), *seq);
+
     if is_required
         && !consumer.received.contains(&position)
         && !index.may_be_absent(position, None, drained_at)
     {
-        let describe = || format!("{conversation}: nobody told of message {seq}");
-        let events: Vec<usize> =
-            index.event_indices(call).into_iter().chain([drained_at]).collect();
-        report.add(GUARANTEE, UNDELIVERED, describe, &events);
+        let describe = || format!("{}: nobody told of message {}", position.0, position.1);
+        report.add(GUARANTEE, UNDELIVERED, describe, &[call.begin, end, drained_at]);
     }
 }

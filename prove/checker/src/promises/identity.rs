@@ -6,8 +6,9 @@
 
 use roost_protocol::{Item, ItemContent, Message};
 
-use crate::history::{Answer, Op};
-use crate::index::{Index, content_of, position_of};
+use crate::history::Op;
+use crate::index::views::{Ack, Observation};
+use crate::index::{Index, position_of};
 use crate::report::Report;
 
 const GUARANTEE: u8 = 3;
@@ -26,14 +27,13 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
                     || format!("item {} of {}'s queue has two contents", item.seq, seen.user);
                 report.add(GUARANTEE, ANOMALY, describe, &[event, seen.event]);
             }
-            if let Some((conversation, message)) = content_of(item) {
-                check_message(index, report, conversation, message, seen.event);
-            }
         }
     }
-    for seen in &index.histories {
-        for message in seen.messages {
-            check_message(index, report, seen.conversation, message, seen.event);
+    for Observation { conversation, message, event, .. } in index.observations() {
+        let (first, seen) = index.conversations[conversation][&message.seq];
+        if first != message && !is_revised(index, conversation, first, message) {
+            let describe = || format!("message {} of {conversation} has two contents", message.seq);
+            report.add(GUARANTEE, ANOMALY, describe, &[seen, event]);
         }
     }
     check_replies(index, report);
@@ -84,29 +84,11 @@ fn is_revised(index: &Index<'_>, conversation: &str, one: &Message, other: &Mess
             || retention_changes.is_some_and(|changes| !changes.retention_changes.is_empty()))
 }
 
-fn check_message(
-    index: &Index<'_>,
-    report: &mut Report,
-    conversation: &str,
-    message: &Message,
-    event: usize,
-) {
-    let (first, seen) = index.conversations[conversation][&message.seq];
-    if first != message && !is_revised(index, conversation, first, message) {
-        let describe = || format!("message {} of {conversation} has two contents", message.seq);
-        report.add(GUARANTEE, ANOMALY, describe, &[seen, event]);
-    }
-}
-
 /// Checks the message position in each reply.
 fn check_replies(index: &Index<'_>, report: &mut Report) {
-    for call in &index.calls {
-        let (Op::Send { user, client_id, .. }, Some(Answer::Sent { conversation, seq, .. })) =
-            (call.op, call.answer)
-        else {
-            continue;
-        };
-        let found = index.conversations.get(conversation.as_str()).and_then(|all| all.get(seq));
+    for Ack { call, end, position: (conversation, seq), .. } in index.acks() {
+        let Op::Send { user, client_id, .. } = call.op else { continue };
+        let found = index.conversations.get(conversation).and_then(|all| all.get(&seq));
         let Some(&(message, event)) = found else { continue };
         if index.key(conversation, message) != (user.as_str(), client_id.as_str()) {
             let describe = || {
@@ -114,9 +96,7 @@ fn check_replies(index: &Index<'_>, report: &mut Report) {
                     "{user}'s send {client_id} was said to be message {seq} of {conversation}, which is another one"
                 )
             };
-            let mut events = index.event_indices(call);
-            events.push(event);
-            report.add(GUARANTEE, ANOMALY, describe, &events);
+            report.add(GUARANTEE, ANOMALY, describe, &[call.begin, end, event]);
         }
     }
 }

@@ -67,13 +67,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 
 /// Applied index → a lower bound of log time, and the event that proves it; both ascend.
 fn log_time_bounds(index: &Index<'_>) -> Vec<(u64, u64, usize)> {
-    let sent = index.calls.iter().filter_map(|call| match call.answer {
-        Some(Answer::Sent { applied, at_ms, duplicate: false, .. }) => {
-            Some((*applied, *at_ms, call.end?))
-        }
-        _ => None,
-    });
-    let mut times: Vec<_> = sent.collect();
+    let sent = index.acks().filter(|ack| !ack.is_duplicate);
+    let mut times: Vec<_> = sent.map(|ack| (ack.applied, ack.at_ms, ack.end)).collect();
     times.sort_unstable();
     // A timestamp above a later one came from a fast clock. When and how far the time moved back is unknown.
     let mut later_ms = u64::MAX;

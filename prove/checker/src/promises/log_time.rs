@@ -8,7 +8,8 @@ use std::collections::HashMap;
 
 use roost_protocol::Message;
 
-use crate::history::{Answer, Op};
+use crate::history::Op;
+use crate::index::views::Ack;
 use crate::index::{Index, Position, message_of};
 use crate::report::Report;
 
@@ -28,13 +29,9 @@ struct Timestamps<'h> {
 impl<'h> Timestamps<'h> {
     fn of(index: &Index<'h>) -> Self {
         let mut stamps = Self::default();
-        for call in &index.calls {
-            if let (Some(Answer::Sent { conversation, seq, at_ms, .. }), Some(end)) =
-                (call.answer, call.end)
-            {
-                stamps.by_event.push((end, *at_ms));
-                stamps.ack_events.entry((conversation, *seq)).or_insert(end);
-            }
+        for ack in index.acks() {
+            stamps.by_event.push((ack.end, ack.at_ms));
+            stamps.ack_events.entry(ack.position).or_insert(ack.end);
         }
         stamps.by_event.sort_unstable();
         stamps
@@ -92,17 +89,10 @@ fn check_agreement(index: &Index<'_>, report: &mut Report) {
         let seen = messages.iter().map(|(&seq, &(message, event))| (seq, message.at_ms, event));
         times.extend(seen.map(|(seq, at_ms, event)| ((conversation, seq), (at_ms, event))));
     }
-    for call in &index.calls {
-        let (
-            Op::Send { user, client_id, .. },
-            Some(Answer::Sent { conversation, seq, at_ms, .. }),
-            Some(end),
-        ) = (call.op, call.answer, call.end)
-        else {
-            continue;
-        };
-        let (first, event) = *times.entry((conversation, *seq)).or_insert((*at_ms, end));
-        if first != *at_ms {
+    for Ack { call, end, position, at_ms, .. } in index.acks() {
+        let Op::Send { user, client_id, .. } = call.op else { continue };
+        let (first, event) = *times.entry(position).or_insert((at_ms, end));
+        if first != at_ms {
             let describe =
                 || format!("{user}'s send {client_id} is of {first} ms and of {at_ms} ms");
             report.add(GUARANTEE, "two times", describe, &[event, end]);

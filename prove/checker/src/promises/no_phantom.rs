@@ -6,35 +6,20 @@
 use roost_protocol::Message;
 
 use crate::history::{Extras, Op, Stage};
-use crate::index::{Index, content_of, message_of};
+use crate::index::Index;
+use crate::index::views::Observation;
 use crate::report::Report;
 
 const GUARANTEE: u8 = 2;
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    for seen in &index.seen {
-        for item in seen.items {
-            let Some((conversation, message)) = content_of(item) else { continue };
-            // An edit also reaches members who joined after the send.
-            let reader = message_of(item).map(|_| seen.user);
-            check_message(index, report, conversation, message, seen.event, reader);
-        }
-    }
-    for seen in &index.histories {
-        for message in seen.messages {
-            check_message(index, report, seen.conversation, message, seen.event, None);
-        }
+    for observation in index.observations() {
+        check_message(index, report, &observation);
     }
 }
 
-fn check_message(
-    index: &Index<'_>,
-    report: &mut Report,
-    conversation: &str,
-    message: &Message,
-    event: usize,
-    reader: Option<&str>,
-) {
+fn check_message(index: &Index<'_>, report: &mut Report, observation: &Observation<'_>) {
+    let Observation { reader, conversation, message, event, is_delivery, .. } = *observation;
     let key = index.key(conversation, message);
     let mut report_anomaly = |anomaly: &'static str, why: &str, events: &[usize]| {
         report.add(GUARANTEE, anomaly, || format!("{}'s send {}: {why}", key.0, key.1), events);
@@ -53,8 +38,9 @@ fn check_message(
         return;
     }
     let Some(first) = calls.clone().next() else { return };
+    let evidence = [first.begin, event];
     if event < first.begin {
-        report_anomaly("future read", "it was read before it was sent", &[event, first.begin]);
+        report_anomaly("future read", "it was read before it was sent", &evidence);
     }
     let text = message.body.text();
     let has_same_body =
@@ -64,27 +50,14 @@ fn check_message(
     let is_edit = edits.any(|edit| edit.effect.begin < event && Some(edit.body) == text);
     // The text of an interrupted message is compared with its chunks instead.
     if !is_edit && !message.interrupted && !calls.clone().any(|call| has_same_body(call.op)) {
-        report_anomaly(
-            "corrupt",
-            "it was read with a body that no attempt had",
-            &[first.begin, event],
-        );
+        report_anomaly("corrupt", "it was read with a body that no attempt had", &evidence);
     }
     if !calls.any(|call| has_extras(index, call.op, message, event)) {
-        report_anomaly(
-            "corrupt",
-            "it was read with fields that no attempt had",
-            &[first.begin, event],
-        );
+        report_anomaly("corrupt", "it was read with fields that no attempt had", &evidence);
     }
-    if let Some(user) = reader
-        && !index.may_receive(first.op, user, (first.begin, event))
-    {
-        report_anomaly(
-            "unexpected",
-            "it is in a queue that it was not sent to",
-            &[first.begin, event],
-        );
+    // An edit also reaches members who joined after the send.
+    if is_delivery && !index.may_receive(first.op, reader, (first.begin, event)) {
+        report_anomaly("unexpected", "it is in a queue that it was not sent to", &evidence);
     }
 }
 

@@ -79,7 +79,7 @@ fn check_queue<'h>(
         let Some(change) = Change::of(item) else { continue };
         let calls = || change.calls(index, relations, owner).map(UnmatchedCalls::new);
         if let Some(unmatched) = unmatched_by_change.entry(change).or_insert_with(calls)
-            && !unmatched.match_item(index, (from, until))
+            && !unmatched.match_item((from, until))
         {
             let describe =
                 || format!("no call is left for item {} of {owner}'s queue: {change:?}", item.seq);
@@ -175,15 +175,12 @@ impl UnmatchedCalls {
 
     /// Uses a call for an item that was written between two events; false if none is left. Both events ascend along a
     /// queue, so taking the call that ends first leaves the most for later items.
-    fn match_item(&mut self, index: &Index<'_>, (from, until): Span) -> bool {
+    fn match_item(&mut self, (from, until): Span) -> bool {
         while let Some((begin, end)) = self.not_started.pop_if(|(begin, _)| *begin < until) {
             self.candidates.push(Reverse((end, begin)));
         }
         while let Some(Reverse((end, begin))) = self.candidates.pop() {
             if end > from {
-                if index.changes.is_before_upgrade(begin) {
-                    self.candidates.push(Reverse((end, begin)));
-                }
                 self.last_matched = Some(begin);
                 return true;
             }

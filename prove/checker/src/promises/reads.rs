@@ -50,14 +50,9 @@ struct ReadChecker<'h> {
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     // Every call's beginning and end, in order.
-    let mut steps: Vec<(usize, bool, usize)> = Vec::new();
-    for (at, call) in index.calls.iter().enumerate() {
-        steps.push((call.begin, false, at));
-        steps.extend(call.end.map(|end| (end, true, at)));
-    }
-    steps.sort_unstable();
+
     let mut checker = ReadChecker::default();
-    for (event, is_end, at) in steps {
+    for (event, is_end, at) in index.steps() {
         let call = &index.calls[at];
         if is_end {
             checker.end(index, report, at, call, event);

@@ -4,33 +4,18 @@
 //! *Stale edit*: a body that an applied edit had replaced. *Recall undone*: a message whose recall was applied. *Lost
 //! reaction*: fewer reactions than certainly succeeded. *Invented reaction*: more than may have.
 
-use roost_protocol::{ItemContent, Message};
+use roost_protocol::ItemContent;
 
+use crate::index::Index;
 use crate::index::changes::{Effect, MessageChanges};
-use crate::index::{Index, content_of};
+use crate::index::views::Observation;
 use crate::report::Report;
-
-/// One observation of a message.
-struct Observation<'h> {
-    reader: &'h str,
-    conversation: &'h str,
-    message: &'h Message,
-    event: usize,
-    /// The index that the node had applied; 0 if unknown.
-    applied: u64,
-}
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for seen in &index.seen {
-        let (reader, event, applied) = (seen.user, seen.event, seen.applied);
+        let (reader, event) = (seen.user, seen.event);
         for item in seen.items {
-            if let Some((conversation, message)) = content_of(item) {
-                check_message(
-                    index,
-                    report,
-                    &Observation { reader, conversation, message, event, applied },
-                );
-            } else if let ItemContent::Reaction { conversation, reaction } = &item.content {
+            if let ItemContent::Reaction { conversation, reaction } = &item.content {
                 let changes = index.changes.messages.get(&(conversation.as_str(), reaction.seq));
                 let reaction_key = (reaction.user.as_str(), reaction.text.as_str());
                 let calls = changes.and_then(|changes| changes.reactions.get(&reaction_key));
@@ -43,16 +28,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
             }
         }
     }
-    for seen in &index.histories {
-        let (reader, conversation) = (seen.user, seen.conversation);
-        let (event, applied) = (seen.event, seen.applied);
-        for message in seen.messages {
-            check_message(
-                index,
-                report,
-                &Observation { reader, conversation, message, event, applied },
-            );
-        }
+    for observation in index.observations() {
+        check_message(index, report, &observation);
     }
 }
 
@@ -87,12 +64,8 @@ fn check_message(index: &Index<'_>, report: &mut Report, observation: &Observati
         if reaction.count as usize > users.len()
             || reaction.mine && !users.contains(&observation.reader)
         {
-            report_anomaly(
-                2,
-                "invented reaction",
-                &format!("has {reaction:?}, of {users:?}"),
-                event,
-            );
+            let detail = format!("has {reaction:?}, of {users:?}");
+            report_anomaly(2, "invented reaction", &detail, event);
         }
     }
     // Former members are not shown reactions.
@@ -112,12 +85,8 @@ fn check_message(index: &Index<'_>, report: &mut Report, observation: &Observati
             .find(|other| other.text == *text)
             .map_or(0, |other| other.count);
         if (count as usize) < certain.iter().filter(|other| *other == text).count() {
-            report_anomaly(
-                7,
-                "lost reaction",
-                &format!("has {count} reactions {text:?}, too few"),
-                event,
-            );
+            let detail = format!("has {count} reactions {text:?}, too few");
+            report_anomaly(7, "lost reaction", &detail, event);
         }
     }
 }

@@ -63,10 +63,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 
 /// Applied index → the latest beginning of a send that was stored by then; both ascend.
 fn horizons(index: &Index<'_>) -> Vec<(u64, usize)> {
-    let sends = index.calls.iter().filter_map(|call| match call.answer {
-        Some(Answer::Sent { applied, duplicate: false, .. }) => Some((*applied, call.begin)),
-        _ => None,
-    });
+    let sends =
+        index.acks().filter(|ack| !ack.is_duplicate).map(|ack| (ack.applied, ack.call.begin));
     let mut horizons: Vec<_> = sends.collect();
     horizons.sort_unstable();
     for at in 1..horizons.len() {
@@ -85,10 +83,7 @@ fn access<'h>(index: &Index<'h>) -> HashMap<&'h str, Access<'h>> {
     for call in index.calls.iter().filter(|call| call.stage != Stage::Fail) {
         let effect = Effect::of(call);
         match call.op {
-            // In older releases, clearing ended with the membership.
-            Op::Clear { user, conversation, to }
-                if !index.changes.is_before_upgrade(call.begin) =>
-            {
+            Op::Clear { user, conversation, to } => {
                 all.entry(conversation).or_default().clears.push((user, *to, effect));
             }
             Op::HidePast { conversation } => {
@@ -126,7 +121,5 @@ fn find_anomaly<'h>(index: &Index<'h>, access: &Access<'h>, hit: &Hit<'h>) -> Op
         hide.is_before(horizon)
             && !access.shows.iter().any(|show| show.may_be_within((hide.begin, event)))
     });
-    // The first release did not record when a member joined.
-    let is_past = stored < joined && !index.changes.is_before_upgrade(joined);
-    (is_cleared || hides_past && is_past).then_some("found hidden")
+    (is_cleared || hides_past && stored < joined).then_some("found hidden")
 }

@@ -6,10 +6,9 @@
 
 use std::collections::HashMap;
 
-use roost_protocol::Message;
-
 use crate::history::{Answer, Op, Stage};
-use crate::index::{Index, Position, content_of};
+use crate::index::views::Observation;
+use crate::index::{Index, Position};
 use crate::report::Report;
 
 const GUARANTEE: u8 = 2;
@@ -39,15 +38,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
             report.add(GUARANTEE, "corrupt piece", describe, &[call.begin, event]);
         }
     }
-    for seen in &index.seen {
-        for (conversation, message) in seen.items.iter().filter_map(content_of) {
-            texts.check_message(report, conversation, message, seen.event);
-        }
-    }
-    for seen in &index.histories {
-        for message in seen.messages {
-            texts.check_message(report, seen.conversation, message, seen.event);
-        }
+    for observation in index.observations() {
+        texts.check_message(report, &observation);
     }
 }
 
@@ -76,13 +68,8 @@ impl<'h> StreamedTexts<'_, 'h> {
         edits.any(|edit| edit.effect.begin < event && edit.body == body)
     }
 
-    fn check_message(
-        &self,
-        report: &mut Report,
-        conversation: &'h str,
-        message: &Message,
-        event: usize,
-    ) {
+    fn check_message(&self, report: &mut Report, observation: &Observation<'h>) {
+        let Observation { conversation, message, event, .. } = *observation;
         let position = (conversation, message.seq);
         let is_valid = match (self.index.streamed_start(position), message.body.text()) {
             (None, _) => !message.streaming && !message.interrupted,

@@ -155,20 +155,3 @@ fn a_relation_changes_once_for_each_call_of_either_user() {
     scenario(2).assert_no_violations();
     assert_repeated_effect(&scenario(3));
 }
-
-#[test]
-fn at_most_once_is_required_only_of_calls_invoked_after_the_upgrade() {
-    let scenario = |is_upgraded| {
-        let mut script = created(&[]);
-        let upgrade = script.begin(0, 0, Op::Upgrade {});
-        if is_upgraded {
-            script.ok(upgrade, Answer::Ended {});
-        }
-        read(
-            with_overlapping_calls(script, add_bob(), remove_bob()),
-            [Joined, Removed, Joined].map(bob),
-        )
-    };
-    scenario(false).assert_no_violations();
-    assert_repeated_effect(&scenario(true));
-}

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use rand::Rng as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, Op};
 use serde_json::Value;
@@ -17,8 +16,7 @@ const PROCESS: u64 = 30_000;
 
 pub(crate) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     while shared.is_running() {
-        let nodes = shared.cluster.numbers();
-        let node = nodes[rng.random_range(0..nodes.len())];
+        let node = shared.cluster.any_node(&mut rng);
         if read_page(&shared, node, false).await.is_err() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }

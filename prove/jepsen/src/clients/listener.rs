@@ -20,8 +20,7 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
     let mut session = Session::new(shared, user, process, "phone", rng);
     let mut newest = 0;
     while session.shared.is_running() {
-        let nodes = session.shared.cluster.numbers();
-        let node = nodes[session.rng.random_range(0..nodes.len())];
+        let node = session.shared.cluster.any_node(&mut session.rng);
         // Usually resume from the cursor, and sometimes from an explicit position.
         let after = session.rng.random_bool(0.3).then_some(newest);
         let Some((connection, cursor, mut pushes)) =

@@ -149,10 +149,7 @@ impl Clients {
         let shared = Arc::new(shared);
         let mut clients =
             Self { shared: shared.clone(), probes: Arc::default(), stop, tasks: Vec::new() };
-        if options.before.is_some() {
-            let upgrade = shared.recorder.invoke(0, 0, Op::Upgrade {});
-            clients.tasks.push(tokio::spawn(operator::record_upgrade(shared.clone(), upgrade)));
-        }
+
         clients.tasks.push(tokio::spawn(operator::enable_search(shared.clone())));
         let rng = |of: u64| StdRng::seed_from_u64(seed.wrapping_mul(1_000).wrapping_add(of));
         for (n, user) in shared.users.iter().enumerate() {
@@ -227,19 +224,13 @@ async fn make_groups(shared: &Shared) -> anyhow::Result<Vec<Group>> {
         let owner = member(0);
         let options = shared.cluster.options(1, Transport::Quic, &owner.token, "setup")?;
         let (connection, _pushes) = roost_client::Connection::open(&options).await?;
-        let op = Op::Create {
-            user: owner.name.clone(),
-            client_id: format!("group{n}"),
-            members: members.clone(),
-            until_delivered: false,
-            ttl_ms: None,
-        };
-        let ticket = shared.recorder.invoke(0, 1, op);
         let request = build!(CreateConversation {
             kind: ConversationKind::Group,
             members: members[1..].iter().map(Into::into).collect(),
             client_id: format!("group{n}").into()
         });
+        let ticket =
+            shared.recorder.invoke(0, 1, Op::of(&owner.name, "setup", &request.clone().into()));
         let created = connection.create_conversation(request).await?;
         let id = created.conversation.to_string();
         shared.recorder.ok(ticket, Answer::Created { conversation: id.clone() });

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::{Shared, member};
-use crate::recorder::Ticket;
+use crate::cluster::retry;
 use crate::tried;
 
 /// Its process ID in the history. Guests' IDs follow it.
@@ -26,8 +26,6 @@ const GUEST: &str = "guest";
 const MAX_GROUPS: usize = 10;
 /// Maximum attempts per request.
 const ATTEMPTS: usize = 20;
-/// How long deletions may take once all faults have ended.
-const DELETION_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
 
 /// Limits queues and deletes conversations.
@@ -69,15 +67,6 @@ pub(super) async fn enable_search(shared: Arc<Shared>) {
         let answer = shared.cluster.request(node, Method::PUT, "/v1/search/settings", body).await;
         if answer.is_ok_and(|(status, _)| status.is_success()) {
             return;
-        }
-    }
-}
-
-/// Records the end of the upgrade, from which on the checker applies the guarantees that older releases lack.
-pub(super) async fn record_upgrade(shared: Arc<Shared>, upgrade: Ticket) {
-    while pause(&shared, POLL).await {
-        if shared.cluster.is_upgraded().await {
-            return shared.recorder.ok(upgrade, Answer::Ended {});
         }
     }
 }
@@ -192,15 +181,12 @@ async fn poll_until(
     path: &str,
     is_expected: impl Fn(&Value) -> bool,
 ) -> anyhow::Result<Option<Value>> {
-    let deadline = Instant::now() + DELETION_TIMEOUT;
-    loop {
+    retry(|| async {
         match shared.cluster.request(1, method.clone(), path, None).await {
-            Ok((StatusCode::NOT_FOUND, _)) => return Ok(None),
-            Ok((status, body)) if status.is_success() && is_expected(&body) => {
-                return Ok(Some(body));
-            }
-            other if Instant::now() > deadline => bail!("{method} {path}: {other:?}"),
-            _ => sleep(POLL).await,
+            Ok((StatusCode::NOT_FOUND, _)) => Ok(None),
+            Ok((status, body)) if status.is_success() && is_expected(&body) => Ok(Some(body)),
+            other => bail!("{method} {path}: {other:?}"),
         }
-    }
+    })
+    .await
 }

@@ -80,13 +80,7 @@ impl Session {
         match Connection::open(&options).await {
             Ok((connection, pushes)) => {
                 let connected = connection.connected().clone();
-                let answer = Answer::Connected {
-                    head: connected.head,
-                    tail: connected.tail,
-                    cursor: connected.cursor,
-                    resumed: connected.resumed,
-                    applied: connected.applied,
-                };
+                let answer = Answer::of(&Response::Connected(Box::new(connected.clone())));
                 self.shared.recorder.ok(ticket, answer);
                 self.shared.tried.record_outcome(RequestKind::Connect.as_str(), true);
                 self.observe_applied(connected.applied);
@@ -105,8 +99,7 @@ impl Session {
         if self.connection.is_some() {
             return true;
         }
-        let nodes = self.shared.cluster.numbers();
-        let node = nodes[self.rng.random_range(0..nodes.len())];
+        let node = self.shared.cluster.any_node(&mut self.rng);
         self.connect(node, None, None, 0).await.is_some()
     }
 

@@ -55,12 +55,8 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
                 uploads.to_delete.push(uploads.stored.remove(1).0);
             }
         }
-        delete_pending(&shared, any_node(&shared, &mut rng)).await;
+        delete_pending(&shared, shared.cluster.any_node(&mut rng)).await;
     }
-}
-
-fn any_node(shared: &Shared, rng: &mut StdRng) -> u64 {
-    rng.random_range(1..=shared.cluster.numbers().len() as u64)
 }
 
 /// Uploads one file, unless the clients stop first.
@@ -68,8 +64,8 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
     let max = if rng.random_bool(0.15) { 2 * MAX_PART_BYTES as usize } else { 50_000 };
     let mut bytes = vec![0; rng.random_range(1..=max)];
     StdRng::seed_from_u64(rng.random()).fill_bytes(&mut bytes);
-    let create =
-        tus(shared, any_node(shared, rng), Method::POST, "").header("upload-length", bytes.len());
+    let create = tus(shared, shared.cluster.any_node(rng), Method::POST, "")
+        .header("upload-length", bytes.len());
     let location = header(&create.send().await.ok()?, "location")?;
     let id = location.rsplit('/').next()?.to_owned();
     let (path, mut acknowledged) = (format!("/{id}"), 0);
@@ -79,7 +75,7 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
             shared.uploads.lock().to_delete.push(id);
             return None;
         }
-        let node = any_node(shared, rng);
+        let node = shared.cluster.any_node(rng);
         let head_response = tus(shared, node, Method::HEAD, &path).send().await;
         let is_gone =
             head_response.as_ref().is_ok_and(|answer| answer.status() == StatusCode::NOT_FOUND);

@@ -29,13 +29,11 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
     while session.shared.is_running() {
         let think = session.shared.think.mul_f64(session.rng.random_range(0.2..1.8));
         tokio::time::sleep(think).await;
-        if session.connection.is_none() || session.rng.random_bool(0.01) {
-            let nodes = session.shared.cluster.numbers();
-            let node = nodes[session.rng.random_range(0..nodes.len())];
+        if session.connection.is_some() && session.rng.random_bool(0.01) {
             session.connection = None;
-            if session.connect(node, None, None, 0).await.is_none() {
-                continue;
-            }
+        }
+        if !session.connect_anywhere().await {
+            continue;
         }
         match session.rng.random_range(0..100) {
             0..60 => {

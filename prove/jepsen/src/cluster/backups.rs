@@ -4,9 +4,10 @@
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, History, Op};
@@ -14,7 +15,7 @@ use roost_client::protocol::{Item, ItemContent, QueuePage};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
-use super::{Cluster, POLL, TIMEOUT};
+use super::{Cluster, POLL, TIMEOUT, retry};
 use crate::network::{self, CLIENT_PORT, PEER_PORT};
 use crate::recorder::Recorder;
 use crate::shell::sh;
@@ -39,7 +40,7 @@ pub(crate) struct CompletedBackup {
 
 impl Cluster {
     /// Interrupts one backup by killing its node, then completes one at any available node.
-    pub(crate) async fn back_up(&self, node: u64, mut rng: StdRng) -> anyhow::Result<()> {
+    pub(crate) async fn back_up(self: Arc<Self>, node: u64, mut rng: StdRng) -> anyhow::Result<()> {
         let interrupted = self.take_backup(node);
         let killed = async {
             sleep(KILL_WINDOW.mul_f64(rng.random())).await;
@@ -101,14 +102,8 @@ impl Cluster {
         sh(&format!("{roost} restore {} --data {}", backups.display(), data.display())).await?;
         let _node = self.serve(&data)?;
         // Its first start makes its keys.
-        let deadline = Instant::now() + TIMEOUT;
-        let output = loop {
-            match sh(&format!("{roost} token --admin --data {}", data.display())).await {
-                Ok(output) => break output,
-                Err(error) if Instant::now() > deadline => return Err(error),
-                Err(_) => sleep(POLL).await,
-            }
-        };
+        let mint = format!("{roost} token --admin --data {}", data.display());
+        let output = retry(|| sh(&mint)).await?;
         let token = output.lines().last().context("no token")?;
         let mut problems = Vec::new();
         let mut restored_positions = HashSet::new();
@@ -163,24 +158,20 @@ impl Cluster {
 
     /// Reads a user's whole queue from a node that may still be starting.
     async fn read_queue(&self, address: &str, token: &str, user: &str) -> anyhow::Result<Pages> {
-        let deadline = Instant::now() + TIMEOUT;
         let mut pages = Pages::new();
         let mut after = 0;
         loop {
             let path = format!("/v1/users/{user}/queue?after={after}&limit=500");
             let url = format!("http://{address}:{CLIENT_PORT}{path}");
-            let answer = self.http.get(url).bearer_auth(token).send().await;
-            match answer.and_then(reqwest::Response::error_for_status) {
-                Ok(answer) => {
-                    let page: QueuePage = answer.json().await?;
-                    let next = page.items.last().map(|item| item.seq).filter(|_| page.more);
-                    pages.push((after, page));
-                    let Some(next) = next else { return Ok(pages) };
-                    after = next;
-                }
-                Err(error) if Instant::now() > deadline => bail!("{user}'s queue: {error}"),
-                Err(_) => sleep(POLL).await,
-            }
+            let ask = || async {
+                Ok(self.http.get(&url).bearer_auth(token).send().await?.error_for_status()?)
+            };
+            let answer = retry(ask).await.with_context(|| format!("{user}'s queue"))?;
+            let page: QueuePage = answer.json().await?;
+            let next = page.items.last().map(|item| item.seq).filter(|_| page.more);
+            pages.push((after, page));
+            let Some(next) = next else { return Ok(pages) };
+            after = next;
         }
     }
 }

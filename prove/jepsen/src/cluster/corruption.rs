@@ -4,6 +4,7 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::Context as _;
 use rand::Rng as _;
@@ -98,7 +99,7 @@ fn files(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
 impl Cluster {
     /// Corrupts a stopped node's files, and waits for its recovery. The node may be killed while it recovers.
     pub(crate) async fn damage(
-        &self,
+        self: Arc<Self>,
         node: u64,
         damage: Damage,
         mut rng: StdRng,
@@ -118,7 +119,7 @@ impl Cluster {
         fs::remove_file(self.data(node).join("repairs.toml")).ok();
         self.release(node)?;
         self.maybe_kill(node, &mut rng).await?;
-        let is_intact = self.start_until(node, 2 * TIMEOUT, move || self.is_intact(node));
+        let is_intact = self.start_until(node, 2 * TIMEOUT, || self.is_intact(node));
         is_intact.await.with_context(|| {
             let (victim, output) = (victim.display(), self.log_tail(node));
             format!("node {node} does not mend {victim}, and says {output:?}")

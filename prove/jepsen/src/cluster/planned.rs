@@ -1,5 +1,6 @@
 //! Planned maintenance under load, interrupted by kills: leadership transfer, address changes and rolling upgrades.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -7,11 +8,11 @@ use anyhow::Context as _;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
+use reqwest::Method;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::{Cluster, TIMEOUT};
-use crate::network::{self, CLIENT_PORT};
 
 /// The window for a kill: roughly the operation's duration.
 const TRANSFER_WINDOW: Duration = Duration::from_millis(300);
@@ -22,16 +23,15 @@ const READY_TIMEOUT: Duration = Duration::from_secs(15);
 impl Cluster {
     /// Transfers leadership. Either node may be killed and restarted meanwhile.
     pub(crate) async fn transfer_leadership(
-        &self,
+        self: Arc<Self>,
         leader: u64,
         successor: u64,
         mut rng: StdRng,
     ) -> anyhow::Result<()> {
-        let url = format!("http://{}:{CLIENT_PORT}/v1/cluster/leader", network::address(successor));
         // A replaced node's ID differs from its slot number.
         let Some(status) = self.status(successor).await else { return Ok(()) };
         let request = json!({ "node": status["node"] });
-        let transfer = self.http.post(url).bearer_auth(&self.admin).json(&request).send();
+        let transfer = self.request(successor, Method::POST, "/v1/cluster/leader", Some(request));
         let victim = [None, Some(leader), Some(successor)].choose(&mut rng).copied().flatten();
         let killed = async {
             let Some(victim) = victim else { return anyhow::Ok(()) };
@@ -46,7 +46,11 @@ impl Cluster {
     }
 
     /// Restarts a node at a new address, which it announces to its peers.
-    pub(crate) async fn relocate(&self, node: u64, mut rng: StdRng) -> anyhow::Result<()> {
+    pub(crate) async fn relocate(
+        self: Arc<Self>,
+        node: u64,
+        mut rng: StdRng,
+    ) -> anyhow::Result<()> {
         let _guard = self.replacing.lock().await;
         self.hold_down(node).await?;
         {
@@ -76,7 +80,7 @@ impl Cluster {
     }
 
     /// Upgrades all nodes, one after the other.
-    pub(crate) async fn upgrade(&self, mut rng: StdRng) -> anyhow::Result<()> {
+    pub(crate) async fn upgrade(self: Arc<Self>, mut rng: StdRng) -> anyhow::Result<()> {
         let mut nodes = self.numbers();
         nodes.shuffle(&mut rng);
         for node in nodes {

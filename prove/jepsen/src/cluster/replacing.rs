@@ -1,15 +1,16 @@
 //! Replaces a node as in `docs/operations/membership.md`: remove it, wipe its data, and join with an invitation.
 
 use std::fs;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
-use reqwest::StatusCode;
+use reqwest::{Method, StatusCode};
 use tokio::time::{Instant, sleep};
 
-use super::{Cluster, POLL, TIMEOUT};
+use super::{Cluster, POLL, TIMEOUT, retry};
 use crate::network::{self, CLIENT_PORT};
 use crate::shell::sh;
 
@@ -37,7 +38,7 @@ impl Cluster {
 
     /// Replaces a node; the new one may be killed while it joins.
     pub(crate) async fn replace(
-        &self,
+        self: Arc<Self>,
         node: u64,
         reason: ReplaceReason,
         mut rng: StdRng,
@@ -56,25 +57,24 @@ impl Cluster {
         self.remove(node).await?;
         self.hold_down(node).await?;
         self.wipe_data(node)?;
-        let invitation = self
-            .invite(if node == INVITING_NODE { INVITING_NODE + 1 } else { INVITING_NODE })
-            .await?
-            + role;
+        let inviter = if node == INVITING_NODE { INVITING_NODE + 1 } else { INVITING_NODE };
+        let invitation = self.invite(inviter).await? + role;
         self.node(node).lock().invitation = Some(invitation);
         self.release(node)?;
         self.maybe_kill(node, &mut rng).await?;
         // It exits if the inviting node does not respond.
-        let has_joined =
-            self.start_until(node, TIMEOUT, move || async move { self.has_joined(node) });
+        let has_joined = self.start_until(node, TIMEOUT, || async { self.has_joined(node) });
         has_joined
             .await
             .with_context(|| format!("the new node in the place of {node} does not join"))
     }
 
     /// Replaces every node in turn, so that no disk exposed to the faults remains.
-    pub(crate) async fn replace_all(&self, rng: &mut StdRng) -> anyhow::Result<()> {
+    pub(crate) async fn replace_all(self: &Arc<Self>, rng: &mut StdRng) -> anyhow::Result<()> {
         for node in self.numbers() {
-            self.replace(node, ReplaceReason::Dead, StdRng::seed_from_u64(rng.random())).await?;
+            self.clone()
+                .replace(node, ReplaceReason::Dead, StdRng::seed_from_u64(rng.random()))
+                .await?;
             self.await_ready(node).await?;
         }
         Ok(())
@@ -94,13 +94,10 @@ impl Cluster {
                     member["peer_addr"].as_str().is_some_and(|at| at.starts_with(&host))
                 });
                 let Some((id, _)) = member else { return Ok(()) };
-                let url = format!(
-                    "http://{}:{CLIENT_PORT}/v1/cluster/nodes/{id}",
-                    network::address(other)
-                );
-                let answer = self.http.delete(url).bearer_auth(&self.admin).send().await;
+                let path = format!("/v1/cluster/nodes/{id}");
+                let answer = self.request(other, Method::DELETE, &path, None).await;
                 let done = [StatusCode::OK, StatusCode::NOT_FOUND];
-                if answer.is_ok_and(|answer| done.contains(&answer.status())) {
+                if answer.is_ok_and(|(status, _)| done.contains(&status)) {
                     return Ok(());
                 }
             }
@@ -118,18 +115,10 @@ impl Cluster {
         let (roost, keys) = (self.binary.display(), node_keys.unwrap_or_else(|| self.keys()));
         let address = format!("{}:{CLIENT_PORT}", network::address(inviter));
         let invite = format!("{roost} node invite --addr {address} --keys {}", keys.display());
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            match sh(&invite).await {
-                Ok(output) => {
-                    let invitation = output.trim().strip_prefix("roost join ");
-                    return invitation.map(str::to_owned).context("an invitation is a command");
-                }
-                // Another fault may keep the inviting node from responding.
-                Err(_) if Instant::now() < deadline => sleep(POLL).await,
-                Err(reason) => return Err(reason),
-            }
-        }
+        // Another fault may keep the inviting node from responding.
+        let output = retry(|| sh(&invite)).await?;
+        let invitation = output.trim().strip_prefix("roost join ");
+        invitation.map(str::to_owned).context("an invitation is a command")
     }
 
     fn has_joined(&self, node: u64) -> bool {

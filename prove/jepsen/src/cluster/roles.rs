@@ -1,13 +1,15 @@
 //! Demotes voters to non-voting replicas at the start, and swaps their roles under load.
 
-use anyhow::bail;
+use std::sync::Arc;
+
+use anyhow::{bail, ensure};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use super::{Cluster, POLL, TIMEOUT};
+use super::{Cluster, POLL, TIMEOUT, retry};
 
 impl Cluster {
     /// Makes the last `count` nodes replicas.
@@ -19,7 +21,7 @@ impl Cluster {
     }
 
     /// A replica becomes a voter and a voter a replica, in either order. Each may be killed right after its change.
-    pub(crate) async fn swap_roles(&self, mut rng: StdRng) -> anyhow::Result<()> {
+    pub(crate) async fn swap_roles(self: Arc<Self>, mut rng: StdRng) -> anyhow::Result<()> {
         let _guard = self.replacing.lock().await;
         let replicas = self.replicas().await?;
         let mut voters = self.numbers();
@@ -76,16 +78,17 @@ impl Cluster {
 
     /// Retries until it succeeds, since other faults may block it temporarily.
     async fn change_role(&self, node: u64, change: &str) -> anyhow::Result<()> {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
+        retry(|| async {
             let (leader, status) = self.leaders_status().await?;
             let id = self.member_at(&status, node).map_or("0", |(id, _)| id);
             let path = format!("/v1/cluster/nodes/{id}/{change}");
-            match self.request(leader, Method::POST, &path, None).await {
-                Ok((status, _)) if status.as_u16() == 200 => return Ok(()),
-                last if Instant::now() > deadline => bail!("cannot {change} node {node}: {last:?}"),
-                _ => sleep(POLL).await,
-            }
-        }
+            let last = self.request(leader, Method::POST, &path, None).await;
+            ensure!(
+                matches!(last, Ok((StatusCode::OK, _))),
+                "cannot {change} node {node}: {last:?}"
+            );
+            Ok(())
+        })
+        .await
     }
 }

@@ -16,9 +16,10 @@ use fuser::{
     TimeOrNow, WriteFlags,
 };
 use parking_lot::Mutex;
+use rustix::io::Errno as FsError;
 
 use super::State;
-use super::tree::{BLOCK, FsError, Node, ROOT, Tree};
+use super::tree::{BLOCK, Node, ROOT, Tree};
 
 /// Disables the kernel's metadata cache.
 const TTL: Duration = Duration::ZERO;
@@ -39,13 +40,7 @@ pub(super) fn mount(state: Arc<Mutex<State>>, at: &Path) -> std::io::Result<Back
 }
 
 fn errno(error: FsError) -> Errno {
-    match error {
-        FsError::NotFound => Errno::ENOENT,
-        FsError::Exists => Errno::EEXIST,
-        FsError::NotEmpty => Errno::ENOTEMPTY,
-        FsError::NotAFolder => Errno::ENOTDIR,
-        FsError::IsAFolder => Errno::EISDIR,
-    }
+    Errno::from_i32(error.raw_os_error())
 }
 
 fn attributes(tree: &Tree, inode: u64) -> Result<FileAttr, FsError> {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
+use rustix::io::{Errno, Result};
 
 /// The block size, in bytes.
 pub(super) const BLOCK: u64 = 4096;
@@ -45,18 +46,6 @@ pub(super) enum Node {
     Folder(Folder),
 }
 
-/// Why an operation is refused.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FsError {
-    NotFound,
-    Exists,
-    NotEmpty,
-    NotAFolder,
-    IsAFolder,
-}
-
-type Result<T> = std::result::Result<T, FsError>;
-
 /// The file system.
 #[derive(Debug)]
 pub(super) struct Tree {
@@ -81,32 +70,32 @@ impl Tree {
     }
 
     pub(super) fn node(&self, number: u64) -> Result<&Node> {
-        self.nodes.get(&number).ok_or(FsError::NotFound)
+        self.nodes.get(&number).ok_or(Errno::NOENT)
     }
 
     pub(super) fn folder(&self, number: u64) -> Result<&Folder> {
         match self.node(number)? {
             Node::Folder(folder) => Ok(folder),
-            Node::File(_) => Err(FsError::NotAFolder),
+            Node::File(_) => Err(Errno::NOTDIR),
         }
     }
 
     fn folder_mut(&mut self, number: u64) -> Result<&mut Folder> {
-        match self.nodes.get_mut(&number).ok_or(FsError::NotFound)? {
+        match self.nodes.get_mut(&number).ok_or(Errno::NOENT)? {
             Node::Folder(folder) => Ok(folder),
-            Node::File(_) => Err(FsError::NotAFolder),
+            Node::File(_) => Err(Errno::NOTDIR),
         }
     }
 
     fn file_mut(&mut self, number: u64) -> Result<&mut File> {
-        match self.nodes.get_mut(&number).ok_or(FsError::NotFound)? {
+        match self.nodes.get_mut(&number).ok_or(Errno::NOENT)? {
             Node::File(file) => Ok(file),
-            Node::Folder(_) => Err(FsError::IsAFolder),
+            Node::Folder(_) => Err(Errno::ISDIR),
         }
     }
 
     pub(super) fn lookup(&self, folder: u64, name: &OsStr) -> Result<u64> {
-        self.folder(folder)?.live.get(name).copied().ok_or(FsError::NotFound)
+        self.folder(folder)?.live.get(name).copied().ok_or(Errno::NOENT)
     }
 
     /// A file's length; of a folder, one block.
@@ -122,7 +111,7 @@ impl Tree {
         let number = self.next;
         let parent = self.folder_mut(folder)?;
         if parent.live.contains_key(name) {
-            return Err(FsError::Exists);
+            return Err(Errno::EXIST);
         }
         parent.live.insert(name.to_owned(), number);
         self.next += 1;
@@ -140,7 +129,7 @@ impl Tree {
         if let Node::Folder(inner) = self.node(number)?
             && !inner.live.is_empty()
         {
-            return Err(FsError::NotEmpty);
+            return Err(Errno::NOTEMPTY);
         }
         self.folder_mut(folder)?.live.remove(name);
         self.remove_orphans();
@@ -175,7 +164,7 @@ impl Tree {
     pub(super) fn read(&self, number: u64, offset: u64, size: usize) -> Result<Vec<u8>> {
         match self.node(number)? {
             Node::File(file) => Ok(file.live.read(offset, size)),
-            Node::Folder(_) => Err(FsError::IsAFolder),
+            Node::Folder(_) => Err(Errno::ISDIR),
         }
     }
 
@@ -354,7 +343,7 @@ mod tests {
         assert_eq!(tree.read(file, 0, 100).unwrap(), b"synLOST, AND LONGER");
         lose_all_unsynced(&mut tree);
         assert_eq!(tree.read(file, 0, 100).unwrap(), b"synced");
-        assert_eq!(tree.lookup(ROOT, name("b")), Err(FsError::NotFound), "its name was not synced");
+        assert_eq!(tree.lookup(ROOT, name("b")), Err(Errno::NOENT), "its name was not synced");
     }
 
     #[test]
@@ -418,6 +407,6 @@ mod tests {
         tree.remove(ROOT, name("a")).unwrap();
         assert_eq!(tree.read(file, 0, 1).unwrap(), b"x");
         tree.closed(file);
-        assert_eq!(tree.read(file, 0, 1), Err(FsError::NotFound));
+        assert_eq!(tree.read(file, 0, 1), Err(Errno::NOENT));
     }
 }

@@ -183,49 +183,44 @@ impl Fault {
                 ]
                 .choose(rng)
                 .unwrap_or(&("", ReplaceReason::Dead));
-                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
                 let task =
-                    tokio::spawn(async move { cluster.replace(target, why, task_rng).await });
+                    tokio::spawn(cluster.clone().replace(target, why, StdRng::from_rng(rng)));
                 fault(name, vec![target], Heal::AwaitTask(task))
             }
             Kind::Damage => {
                 let damage = *Damage::ALL.choose(rng).unwrap_or(&Damage::Bit);
-                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
                 let task =
-                    tokio::spawn(async move { cluster.damage(target, damage, task_rng).await });
+                    tokio::spawn(cluster.clone().damage(target, damage, StdRng::from_rng(rng)));
                 fault(damage.name(), vec![target], Heal::AwaitTask(task))
             }
             Kind::HandOver => {
                 let Some(leader) = cluster.leader().await else { return Ok(None) };
                 let others: Vec<u64> = nodes.into_iter().filter(|node| *node != leader).collect();
                 let Some(&successor) = others.first() else { return Ok(None) };
-                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move {
-                    cluster.transfer_leadership(leader, successor, task_rng).await
-                });
+                let task = tokio::spawn(cluster.clone().transfer_leadership(
+                    leader,
+                    successor,
+                    StdRng::from_rng(rng),
+                ));
                 fault("another leader", vec![leader, successor], Heal::AwaitTask(task))
             }
             Kind::Roles => {
-                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.swap_roles(task_rng).await });
+                let task = tokio::spawn(cluster.clone().swap_roles(StdRng::from_rng(rng)));
                 fault("swap a voter and a replica", nodes, Heal::AwaitTask(task))
             }
             Kind::Move => {
-                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.relocate(target, task_rng).await });
+                let task = tokio::spawn(cluster.clone().relocate(target, StdRng::from_rng(rng)));
                 fault("another address", vec![target], Heal::AwaitTask(task))
             }
             Kind::Upgrade => {
                 if !cluster.is_upgrade_pending() {
                     return Ok(None);
                 }
-                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.upgrade(task_rng).await });
+                let task = tokio::spawn(cluster.clone().upgrade(StdRng::from_rng(rng)));
                 fault("upgrade in turn", nodes, Heal::AwaitTask(task))
             }
             Kind::BackUp => {
-                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.back_up(target, task_rng).await });
+                let task = tokio::spawn(cluster.clone().back_up(target, StdRng::from_rng(rng)));
                 fault("backup", vec![target], Heal::AwaitTask(task))
             }
         }))
@@ -257,16 +252,8 @@ impl Fault {
     /// Heals the fault. Nodes that it stopped are restarted, but may not be ready yet.
     pub(crate) async fn end(self, cluster: &Arc<Cluster>) -> anyhow::Result<()> {
         match self.end {
-            Heal::Start => {
-                for node in self.nodes {
-                    cluster.release(node)?;
-                }
-            }
-            Heal::Resume => {
-                for node in self.nodes {
-                    cluster.resume(node)?;
-                }
-            }
+            Heal::Start => self.nodes.iter().try_for_each(|&node| cluster.release(node))?,
+            Heal::Resume => self.nodes.iter().try_for_each(|&node| cluster.resume(node))?,
             Heal::Reconnect(id) => reconnect(id, cluster).await?,
             Heal::Flapping(id, task) => {
                 task.abort();
@@ -277,20 +264,12 @@ impl Fault {
             Heal::AwaitTask(task) => task.await??,
             Heal::RestoreRoutes => {
                 cluster.links.set(NetworkConditions::default());
+                let stays = cluster.links.are_permanent();
                 for node in self.nodes {
-                    links::route_through_delay(
-                        node,
-                        &cluster.numbers(),
-                        cluster.links.are_permanent(),
-                    )
-                    .await?;
+                    links::route_through_delay(node, &cluster.numbers(), stays).await?;
                 }
             }
-            Heal::Clock => {
-                for node in self.nodes {
-                    cluster.set_clock(node, 0)?;
-                }
-            }
+            Heal::Clock => self.nodes.iter().try_for_each(|&node| cluster.set_clock(node, 0))?,
             Heal::ClearDiskFaults => {
                 for node in self.nodes {
                     cluster.disk(node).clear_faults();

@@ -68,8 +68,8 @@ pub(crate) async fn run(
         let kinds = kinds(options, rng, &mut turn);
         let mut running = Vec::new();
         let idle = match kinds.iter().any(|kind| kind.awaits_delivery()) {
-            // Older releases do not give this guarantee, and a cluster that has not recovered cannot.
-            true if cluster.is_upgrade_pending() || !stats.too_slow.is_empty() => continue,
+            // A cluster that has not recovered cannot give this guarantee.
+            true if !stats.too_slow.is_empty() => continue,
             true => Some(Idle::connect(&clients.shared, rng).await?),
             false => None,
         };
