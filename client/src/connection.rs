@@ -215,9 +215,7 @@ impl Connection {
 
     /// Waits for the end of the connection.
     pub async fn closed(&self) -> CloseReason {
-        let mut closed = self.shared.closed.subscribe();
-        let reason = closed.wait_for(Option::is_some).await;
-        reason.ok().and_then(|reason| reason.clone()).unwrap_or_else(CloseReason::local)
+        self.shared.ended().await
     }
 
     /// Closes the connection; calls that wait fail as lost.
@@ -289,24 +287,26 @@ impl Shared {
             permit = self.permits.clone().acquire_owned() => {
                 permit.expect("the semaphore is never closed")
             }
-            () = self.ended() => return Err(self.closed_error()),
+            reason = self.ended() => return Err(ClientError::Closed(reason)),
         };
         let (pending, bytes) = self.register(operation, permit, deadline)?;
         match requests.send(bytes).await {
             Ok(()) => Ok(pending),
-            Err(_) => Err(self.closed_error()),
+            Err(_) => Err(ClientError::Closed(self.close_reason())),
         }
     }
 
-    async fn ended(&self) {
+    async fn ended(&self) -> CloseReason {
         let mut closed = self.closed.subscribe();
         // The sender lives as long as `self`: this cannot fail.
-        let _ = closed.wait_for(Option::is_some).await;
+        let reason = closed.wait_for(Option::is_some).await;
+        reason.ok().and_then(|reason| reason.clone()).unwrap_or_else(CloseReason::local)
     }
 
-    fn closed_error(&self) -> ClientError {
+    /// Why the connection has ended.
+    fn close_reason(&self) -> CloseReason {
         let reason = self.closed.borrow().clone();
-        ClientError::Closed(reason.unwrap_or_else(|| CloseReason::lost("the connection ended")))
+        reason.unwrap_or_else(|| CloseReason::lost("the connection ended"))
     }
 
     /// Assigns the request an ID and adds it to the table.
@@ -356,11 +356,7 @@ impl PendingReply {
     pub async fn wait(mut self) -> Result<Response, ClientError> {
         match self.deadline.limit(&mut self.reply).await {
             Some(Ok(answer)) => answer.map_err(ClientError::Refused),
-            Some(Err(_)) => {
-                let reason = self.shared.closed.borrow().clone();
-                let lost = || CloseReason::lost("the connection ended");
-                Err(ClientError::Lost(reason.unwrap_or_else(lost)))
-            }
+            Some(Err(_)) => Err(ClientError::Lost(self.shared.close_reason())),
             None => Err(ClientError::DeadlineExceeded),
         }
     }

@@ -128,7 +128,7 @@ impl Driver {
             match end {
                 SessionEnd::Reconnect(reason) => {
                     tracing::debug!(%reason, "connection ended");
-                    self.calls.disconnected(&reason);
+                    self.calls.disconnected();
                     self.link.send_replace(Link::Connecting(Some(ClientError::Closed(reason))));
                 }
                 SessionEnd::Stop(error) => break error,

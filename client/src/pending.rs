@@ -61,8 +61,7 @@ impl Attempt {
     /// The result, if this was a presence request.
     pub(crate) fn online(&self) -> Option<Presence> {
         let Ok(Response::Presence(online)) = &self.result else { return None };
-        let users = online.users.clone().into_iter();
-        Some(users.map(|(user, devices)| (user, devices.into_iter().collect())).collect())
+        Some(online.users.clone())
     }
 }
 
@@ -182,17 +181,12 @@ impl PendingCalls {
         }
     }
 
-    /// Requeues in-flight calls after a disconnect, if they are safe to retry.
-    pub(crate) fn disconnected(&mut self, reason: &CloseReason) {
+    /// Requeues in-flight calls after a disconnect.
+    pub(crate) fn disconnected(&mut self) {
         self.attempts.clear();
         for (call_id, mut call) in self.sent.drain() {
-            let lost = ClientError::Lost(CloseReason { reconnect: true, ..reason.clone() });
-            if is_retryable(&lost) {
-                call.may_have_applied = true;
-                self.waiting.insert(call_id, call);
-            } else {
-                call.end(Err(lost));
-            }
+            call.may_have_applied = true;
+            self.waiting.insert(call_id, call);
         }
         for call in self.waiting.values_mut() {
             call.not_before = None;

@@ -1,14 +1,13 @@
 //! Distinguishes a slow link from a silent node by tracking bytes rather than whole frames.
 
-use std::io;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::AsyncRead;
 use tokio::time::{Instant, timeout_at};
+use tokio_util::io::InspectReader;
 
 /// Inbound traffic timing of one connection, or of a client's successive connections. Clones share it.
 #[derive(Debug, Clone)]
@@ -49,6 +48,17 @@ impl Traffic {
         state.receive_time += if state.is_in_frame { gap } else { gap.min(state.last_gap) };
         state.last_gap = if state.is_in_frame { gap } else { Duration::ZERO };
         (state.received_at, state.is_in_frame) = (now, true);
+    }
+
+    /// Wraps a stream, so that each read of some bytes is recorded.
+    pub(crate) fn meter<S: AsyncRead>(&self, stream: S) -> Metered<S> {
+        let traffic = self.clone();
+        let record = move |bytes: &[u8]| {
+            if !bytes.is_empty() {
+                traffic.record_received();
+            }
+        };
+        InspectReader::new(stream, Box::new(record))
     }
 
     /// Records the end of a frame.
@@ -114,38 +124,5 @@ impl Deadline {
     }
 }
 
-/// A stream that reports the arrival of bytes.
-pub(crate) struct Metered<S>(pub(crate) S, pub(crate) Traffic);
-
-impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let result = Pin::new(&mut self.0).poll_read(cx, buffer);
-        if buffer.filled().len() > before {
-            self.1.record_received();
-        }
-        result
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for Metered<S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
-    }
-}
+/// A stream whose reads count as traffic.
+pub(crate) type Metered<S> = InspectReader<S, Box<dyn FnMut(&[u8]) + Send + Sync>>;

@@ -94,7 +94,7 @@ pub(super) async fn open(
     let (send, recv) =
         connection.open_bi().await.map_err(|error| connect_error(options, &error))?;
     let sink = QuicSink { connection: connection.clone(), stream: send };
-    let stream = Metered(recv, traffic.clone());
+    let stream = traffic.meter(recv);
     Ok((sink, QuicSource { connection, stream, buffer: BytesMut::new() }))
 }
 

@@ -16,7 +16,7 @@ use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 use super::{connect_error, resolve};
 use crate::error::{ClientError, CloseReason};
 use crate::options::{ConnectOptions, Transport};
-use crate::traffic::{Metered, Traffic};
+use crate::traffic::Traffic;
 use crate::wss::TlsParameters;
 
 /// Read buffer size. The library zeroes the buffer before each read, and few envelopes are longer.
@@ -46,7 +46,7 @@ pub(super) async fn open(
         .map_err(|error| connect_error(options, &error))?;
     stream.set_nodelay(true).map_err(|error| connect_error(options, &error))?;
     // Below TLS, which yields only whole records.
-    let stream = Metered(stream, traffic.clone());
+    let stream = traffic.meter(stream);
     let (scheme, stream): (_, Box<dyn Socket>) = match tls {
         Some(TlsParameters { connector, name }) => {
             let stream = connector.connect(name, stream).await;
