@@ -11,7 +11,7 @@ use std::pin::Pin;
 
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, FutureExt as _};
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use roost_cluster::host;
 use roost_storage::files::{FileId, MAX_PART_BYTES, Part, files_of_snapshot_file};
@@ -27,35 +27,8 @@ const UNFINISHED_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Parts that are copied at a time.
 const CONCURRENCY: usize = 16;
 
-/// Reads a part. Returns empty bytes if the backup does not need the part, and `None` if no node has a needed one.
-pub type ReadPart<'a> =
-    &'a (dyn Fn(PartName, Part) -> BoxFuture<'a, anyhow::Result<Option<Bytes>>> + Sync);
-
 /// Ends an upload early with its error.
 pub type Stop<'a> = Pin<&'a mut (dyn Future<Output = anyhow::Error> + Send)>;
-
-/// Why a backup was not saved: it would lack these files.
-#[derive(Debug)]
-pub struct MissingFiles(pub BTreeSet<FileId>);
-
-impl MissingFiles {
-    /// Fails if there are any.
-    pub fn check(files: BTreeSet<FileId>) -> anyhow::Result<()> {
-        if files.is_empty() { Ok(()) } else { Err(Self(files).into()) }
-    }
-}
-
-impl std::fmt::Display for MissingFiles {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            f,
-            "it would lack files that are deleted or lost (`roost file remove` gives up a lost one): {}",
-            name_files(&self.0)
-        )
-    }
-}
-
-impl std::error::Error for MissingFiles {}
 
 /// A backup or log part that is about to be stored.
 pub struct Unsaved<'a> {
@@ -67,49 +40,6 @@ pub struct Unsaved<'a> {
     pub key: Option<&'a Key>,
     /// A folder for temporary files.
     pub scratch: &'a Scratch,
-}
-
-/// Copies the parts that a backup needs and its destination lacks. Returns the files with unavailable parts.
-pub async fn save_files(
-    location: &Location,
-    unsaved: Unsaved<'_>,
-    read: ReadPart<'_>,
-    stop: Stop<'_>,
-) -> anyhow::Result<BTreeSet<FileId>> {
-    copy_files(location, unsaved, read, stop, false).await
-}
-
-/// [`save_files`], which also reads the parts that the destination has, and replaces the corrupt ones.
-pub async fn repair_files(
-    location: &Location,
-    unsaved: Unsaved<'_>,
-    read: ReadPart<'_>,
-    stop: Stop<'_>,
-) -> anyhow::Result<BTreeSet<FileId>> {
-    copy_files(location, unsaved, read, stop, true).await
-}
-
-async fn copy_files(
-    location: &Location,
-    unsaved: Unsaved<'_>,
-    read: ReadPart<'_>,
-    stop: Stop<'_>,
-    rereads: bool,
-) -> anyhow::Result<BTreeSet<FileId>> {
-    let (manifest, Unsaved { name, key, scratch, .. }) = (unsaved.list().await?, unsaved);
-    let fetch = &|name, part, _| {
-        read(name, part).map(|read| Ok(read?.map_or(Fetched::Lost, Fetched::Bytes))).boxed()
-    };
-    let copy = async {
-        if !manifest.parts.is_empty() {
-            manifest.put_complete(location, name, scratch).await?;
-        }
-        Completion { place: location, key, scratch, fetch, rereads }.copy(&manifest, key).await
-    };
-    tokio::select! {
-        gaps = copy => gaps.map(|it| &it.lost | &it.deleted),
-        why = stop => Err(why),
-    }
 }
 
 impl Unsaved<'_> {

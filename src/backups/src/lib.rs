@@ -37,10 +37,7 @@ pub use bucket::variables::{check_distinct, ignored_variable};
 pub use bucket::{ABORT_GRACE, reach_buckets};
 pub use catalog::{Catalog, Chain, Span, up_to};
 pub use check::{SHARD, backup_lineage, check_backup, check_part, is_idle_part};
-pub use files::{
-    Completion, Fetched, Gaps, MissingFiles, ReadPart, Stop, Unsaved, name_files, prune_files,
-    repair_files, save_files,
-};
+pub use files::{Completion, Fetched, Gaps, Stop, Unsaved, name_files, prune_files};
 pub use hold::while_holding;
 pub use location::{Content, DRAFT, Location};
 pub use name::{NO_CLUSTER, Name, Origin, SCHEDULED, descendant, is_cluster_id, name_of_keys};

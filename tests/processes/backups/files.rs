@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use reqwest::Method;
-use roost_backups::{Location, Name, Scratch, Source, Unsaved, save_files};
+use roost_backups::{Completion, Fetched, Location, Name, Scratch, Source, Unsaved};
 use roost_launcher::within;
 use serde_json::{Value, json};
 
@@ -261,16 +261,15 @@ fn backups_and_restores_move_several_parts_at_once() {
     let (name, scratch) =
         (&Name::parse(path.rsplit('/').next().unwrap()).unwrap(), &Scratch::new(&copy).unwrap());
     let all_asked = &tokio::sync::Barrier::new(3);
-    let read = |_, _| all_asked.wait().map(|_| Ok(Some("same".into()))).boxed();
-    let (location, never) =
-        (Location::parse(copy.to_str().unwrap()).unwrap(), std::pin::pin!(std::future::pending()));
-    let save = save_files(
-        &location,
-        Unsaved { file: file.clone(), name, key: None, scratch },
-        &read,
-        never,
-    );
-    assert!(cluster.run(within_deadline("three parts at once", save)).unwrap().is_empty());
+    let fetch = &|_, _, _| all_asked.wait().map(|_| Ok(Fetched::Bytes("same".into()))).boxed();
+    let place = &Location::parse(copy.to_str().unwrap()).unwrap();
+    std::fs::copy(path, copy.join(&name.text)).unwrap();
+    let unsaved = Unsaved { file: file.clone(), name, key: None, scratch };
+    assert!(cluster.run(unsaved.announce_files(place)).unwrap());
+    let completion = Completion { place, key: None, scratch, fetch, rereads: false };
+    let save = completion.run(&|_| true);
+    let completed = cluster.run(within_deadline("three parts at once", save)).unwrap();
+    assert!(matches!(&completed[..], [(_, gaps)] if gaps.deleted.is_empty()));
 
     let config =
         roost_config::Settings { data: Some(data), ..Default::default() }.resolve().unwrap();

@@ -20,7 +20,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsAuthorizer};
 use object_store::client::{HttpConnector as _, HttpRequest, HttpRequestBody};
 use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
@@ -267,13 +267,7 @@ impl Bucket {
     /// Removes an object. S3 reports no error for one that is gone.
     pub(crate) async fn remove(&self, name: &str) -> anyhow::Result<()> {
         let path = self.prefix.child(name);
-        self.retry(|| async {
-            match self.store.delete(&path).await {
-                Err(object_store::Error::NotFound { .. }) => Ok(()),
-                other => other,
-            }
-        })
-        .await
+        self.retry(|| self.store.delete(&path).map(ignore_absence)).await
     }
 
     /// Stores a small object.
@@ -370,13 +364,7 @@ impl Bucket {
     }
 
     async fn abort_one(&self, to: &ObjectPath, id: &String) -> anyhow::Result<()> {
-        self.retry(|| async {
-            match self.store.abort_multipart(to, id).await {
-                Err(object_store::Error::NotFound { .. }) => Ok(()),
-                other => other,
-            }
-        })
-        .await
+        self.retry(|| self.store.abort_multipart(to, id).map(ignore_absence)).await
     }
 
     /// Aborts the unfinished uploads of exactly this object, except one. The library cannot list them.
@@ -433,4 +421,12 @@ fn in_parts(content: Content<'_>) -> BoxStream<'_, anyhow::Result<PutPayload>> {
         },
     );
     parts.fuse().boxed()
+}
+
+/// A removal has succeeded if there is nothing to remove.
+fn ignore_absence(removed: object_store::Result<()>) -> object_store::Result<()> {
+    match removed {
+        Err(object_store::Error::NotFound { .. }) => Ok(()),
+        other => other,
+    }
 }

@@ -88,14 +88,6 @@ fn cause(error: impl Into<anyhow::Error>) -> String {
     format!("{:#}", error.into())
 }
 
-/// Makes a request, with a few quick retries.
-async fn request<T, F: Future<Output = Result<T, Error>>>(
-    bucket: &Bucket,
-    send: impl Fn() -> F,
-) -> Result<T, String> {
-    bucket.retry(send).await.map_err(cause)
-}
-
 /// Distinguishes a missing object from a missing bucket, and from the 404 of a proxy.
 fn if_present<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
     match result {
@@ -124,13 +116,13 @@ impl ObjectStore for S3Objects {
             }
             None => bytes.into(),
         };
-        request(&bucket, || bucket.store.put(&path, payload.clone())).await.map(drop)
+        bucket.retry(|| bucket.store.put(&path, payload.clone())).await.map(drop).map_err(cause)
     }
 
     async fn get(&self, from: &Destination, object: ObjectName) -> Result<Option<Bytes>, String> {
         let (bucket, name) = (self.bucket(from)?, object.to_string());
         let path = bucket.prefix.child(name.as_str());
-        let found = request(&bucket, || async {
+        let found = bucket.retry(|| async {
             match bucket.store.get(&path).await {
                 // The transport has read all of it, within its limit.
                 Ok(found) => found.bytes().await.map(Some),
@@ -142,7 +134,7 @@ impl ObjectStore for S3Objects {
                 Err(why) => if_present(Err(why)),
             }
         });
-        let Some(bytes) = found.await? else { return Ok(None) };
+        let Some(bytes) = found.await.map_err(cause)? else { return Ok(None) };
         let Some(key) = from.key else { return Ok(Some(bytes)) };
         host::run_blocking(move || Some(decrypt(&key, &name, bytes.into()).unwrap_or_default()))
             .await
@@ -152,7 +144,8 @@ impl ObjectStore for S3Objects {
     async fn delete(&self, from: &Destination, name: ObjectName) -> Result<(), String> {
         let bucket = self.bucket(from)?;
         let path = bucket.prefix.child(name.to_string());
-        request(&bucket, || async { if_present(bucket.store.delete(&path).await) }).await.map(drop)
+        let deleted = bucket.retry(|| async { if_present(bucket.store.delete(&path).await) });
+        deleted.await.map(drop).map_err(cause)
     }
 
     async fn list(
@@ -179,13 +172,13 @@ impl ObjectStore for S3Objects {
         let bucket = self.bucket(at)?;
         let path = bucket.prefix.child(name.to_string());
         let options = || GetOptions { range: Some((0..1).into()), ..GetOptions::default() };
-        request(&bucket, || async {
+        let probed = bucket.retry(|| async {
             match bucket.store.get_opts(&path, options()).await {
                 Err(why) if explain(&why).is_about_object() => Ok(()),
                 found => found.map(drop),
             }
-        })
-        .await
+        });
+        probed.await.map_err(cause)
     }
 
     fn refusal(&self, name: ObjectName) -> Option<String> {
