@@ -22,11 +22,10 @@ pub enum DeletedMessages {
 }
 
 /// How to delete a user.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Copy, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct DeletionQuery {
     /// What happens to the user's messages.
-    #[serde(skip_serializing_if = "Option::is_none")]
     #[param(default = "keep")]
     pub messages: Option<DeletedMessages>,
 }

@@ -347,16 +347,14 @@ pub struct MessageEdited {
 }
 
 /// Which members to list.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct MembersQuery {
     /// The previous page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = Id)]
+    #[param(value_type = Option<Id>)]
     pub after: Option<CompactString>,
     /// Maximum page size. A page is also limited to one frame, so it may be shorter and still have `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Read this node's own state, which may be slightly behind, without asking the leader.
     #[serde(default)]
@@ -365,7 +363,7 @@ pub struct MembersQuery {
 }
 
 /// Which of a message's readers or non-readers to list.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct ReadersQuery {
     /// List those who have not read it.
@@ -373,16 +371,13 @@ pub struct ReadersQuery {
     #[param(default = false)]
     pub unread: bool,
     /// Respond as to this member, with its hidden history and blocks.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = Id)]
+    #[param(value_type = Option<Id>)]
     pub user: Option<CompactString>,
     /// The previous page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = Id)]
+    #[param(value_type = Option<Id>)]
     pub after: Option<CompactString>,
     /// Maximum page size.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Read this node's own state, which may be slightly behind, without asking the leader.
     #[serde(default)]
@@ -391,21 +386,17 @@ pub struct ReadersQuery {
 }
 
 /// Which messages to read.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct HistoryQuery {
     /// The newest messages below this sequence. Without `before` and `after`: the newest ones.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<u64>,
     /// The oldest messages above this sequence.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<u64>,
     /// Only the replies in the thread that starts at this message.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub thread: Option<u64>,
     /// Maximum page size. A page is also limited to one frame, so it may be shorter and still have `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Read this node's own state, which may be slightly behind, without asking the leader.
     #[serde(default)]

@@ -14,21 +14,17 @@ pub const PRESENCE_PATH: &str = "/v1/presence";
 pub const USER_PRESENCE_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}/presence");
 
 /// Which users to list: all, or those of one filter.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct AllUsersQuery {
     /// Only users whose ID has this prefix.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
     /// Only users whose name has this prefix, ignoring case, accents and separators. Sorted by name.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub name_prefix: Option<String>,
     /// The previous page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
     /// Maximum page size. A page may be shorter, even empty, and still have `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Read this node's own state, which may be slightly behind, without asking the leader.
     #[serde(default)]
@@ -66,27 +62,21 @@ pub struct UserEntry {
 }
 
 /// Which conversations to list: all, or those of one filter.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct AllConversationsQuery {
     /// Only the one with this key.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
     /// Only conversations whose key has this prefix. Sorted by key.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub key_prefix: Option<String>,
     /// Only conversations whose ID has this prefix: `g-` for groups, `c-` for channels, `d-` for direct conversations.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
     /// Only groups and channels whose name has this prefix, ignoring case, accents and separators. Sorted by name.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub name_prefix: Option<String>,
     /// The previous page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
     /// Maximum page size. A page may be shorter, even empty, and still have `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Read this node's own state, which may be slightly behind, without asking the leader.
     #[serde(default)]

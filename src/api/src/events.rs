@@ -10,28 +10,23 @@ use crate::reports::Report;
 pub const EVENTS_PATH: &str = "/v1/events";
 
 /// Which events to read.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct EventsQuery {
     /// The previous response's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = String)]
+    #[param(value_type = Option<String>)]
     pub after: Option<CompactString>,
     /// How long to wait for an event, such as `30s`; at most a minute.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = String)]
+    #[param(value_type = Option<String>)]
     pub wait: Option<CompactString>,
     /// Maximum events to return.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Kinds of events, separated by commas; all by default.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = String)]
+    #[param(value_type = Option<String>)]
     pub kinds: Option<CompactString>,
     /// Only the events of this conversation.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = Id)]
+    #[param(value_type = Option<Id>)]
     pub conversation: Option<CompactString>,
 }
 

@@ -40,7 +40,7 @@ pub struct Report {
 }
 
 /// Which reports to list.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Copy, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct ReportsQuery {
     /// The previous page's `next`.
@@ -48,8 +48,7 @@ pub struct ReportsQuery {
     #[param(default = 0)]
     pub after: u64,
     /// Maximum page size. A page may be shorter and still have `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Read this node's own state, which may be slightly behind, without asking the leader.
     #[serde(default)]

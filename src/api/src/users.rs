@@ -60,7 +60,7 @@ pub struct Token {
 }
 
 /// Which items of a queue to read.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct QueueQuery {
     /// Return items after this sequence.
@@ -68,13 +68,11 @@ pub struct QueueQuery {
     #[param(default = 0)]
     pub after: u64,
     /// Maximum page size. A page is also limited to one frame, so it may be shorter and still have `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// The resume token that came with `after`. If the cluster was since restored from a backup that predates it, the page
     /// starts at the queue's head.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = String)]
+    #[param(value_type = Option<String>)]
     pub mark: Option<CompactString>,
     /// Read this node's own state, which may be slightly behind, without asking the leader.
     #[serde(default)]
@@ -83,28 +81,24 @@ pub struct QueueQuery {
 }
 
 /// Which conversations to list.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct ListQuery {
     /// By ID, or by the newest message, the latest first.
-    #[serde(skip_serializing_if = "Option::is_none")]
     #[param(default = "id")]
     pub order: Option<ConversationOrder>,
     /// The previous page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = String)]
+    #[param(value_type = Option<String>)]
     pub after: Option<CompactString>,
     /// Maximum page size. A page is also limited to one frame, so it may be shorter and still have `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Read this node's own state, which may be slightly behind, without asking the leader.
     #[serde(default)]
     #[param(default = false)]
     pub local: bool,
     /// Only the conversations with this label.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = String)]
+    #[param(value_type = Option<String>)]
     pub label: Option<CompactString>,
 }
 

@@ -160,15 +160,13 @@ pub struct Binding {
 }
 
 /// Which followers to list.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct FollowersQuery {
     /// The previous page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
     /// Maximum page size. A page may be shorter and still have `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(value_type = PageLimit)]
+    #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// List only those whose messages are held.
     #[serde(default)]
