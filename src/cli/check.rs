@@ -11,7 +11,7 @@ use roost_api::health::{CHECK_PATH, CheckProgress, CheckReport};
 use roost_node::StoppedNode;
 use roost_storage::store::{Inspection, Share};
 use roost_tools::exit::{Cause, Failure};
-use roost_tools::output::{aligned, name, number, pretty_json, say};
+use roost_tools::output::{name, number, pretty_json, print_table, say};
 use roost_tools::target::Target;
 use serde::{Deserialize as _, Serialize};
 use tokio::time::sleep;
@@ -151,14 +151,11 @@ impl Report {
             ("users with the longest queues", &self.users),
         ];
         for (title, rows) in tables {
-            let head = [title, "records", "bytes"].map(str::to_owned);
             let cells = rows
                 .iter()
                 .map(|row| [name(&row.name).into_owned(), number(row.records), number(row.bytes)]);
             say!("");
-            aligned(&std::iter::once(head).chain(cells).collect::<Vec<_>>())
-                .iter()
-                .for_each(|line| say!("{line}"));
+            print_table([title, "records", "bytes"], cells);
         }
     }
 }

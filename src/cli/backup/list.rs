@@ -3,7 +3,7 @@
 use anyhow::{Context as _, bail};
 use clap::Args;
 use roost_backups::{Location, NO_CLUSTER, Span};
-use roost_tools::output::{aligned, note, pretty_json, say, time};
+use roost_tools::output::{note, pretty_json, print_table, say, time};
 use roost_tools::target::Target;
 
 use super::fetch_schedule;
@@ -75,11 +75,10 @@ impl List {
 
 fn print(spans: &[Span<'_>]) {
     let second = |at_ms| time(at_ms).replace(".000Z", "Z");
-    let head = ["cluster", "from", "until", "log parts", "backup"].map(str::to_owned);
+
     let rows = spans.iter().map(|span| {
         let (from, until) = (second(span.from_ms), second(span.until_ms));
         [span.cluster.to_owned(), from, until, span.log_parts.to_string(), span.backup.to_owned()]
     });
-    let rows: Vec<_> = std::iter::once(head).chain(rows).collect();
-    aligned(&rows).iter().for_each(|line| say!("{line}"));
+    print_table(["cluster", "from", "until", "log parts", "backup"], rows);
 }

@@ -32,11 +32,11 @@ const MAX_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Probes `/healthz` or `/readyz`; the error says why the probe failed.
 pub(crate) async fn probe_health(address: &str, path: &str, access: &Access) -> Result<(), String> {
-    let api = Api::new(&[address.to_owned()], access).map_err(|error| error.to_string())?;
+    let api = Api::of_node(address, access).map_err(|error| error.to_string())?;
     match api.attempt(0, Method::GET, path, None, Instant::now() + PROBE_TIMEOUT).await {
-        Attempt::Success(..) => Ok(()),
-        Attempt::Retry { reason, .. } => Err(reason),
-        Attempt::Refused(error) => Err(format!("{address}: {error}")),
+        Ok(Attempt::Success(..)) => Ok(()),
+        Ok(Attempt::Retry(retry)) => Err(retry.reason),
+        Err(error) => Err(format!("{address}: {error}")),
     }
 }
 
@@ -84,11 +84,20 @@ pub(crate) struct Answer {
     pub(crate) headers: HeaderMap,
 }
 
-/// The outcome of one attempt.
+/// The outcome of an attempt that no node refused for good.
 enum Attempt {
     Success(Bytes, HeaderMap),
-    Retry { reason: String, after: Option<Duration>, down: bool },
-    Refused(ApiError),
+    Retry(Retry),
+}
+
+/// A temporary failure.
+#[derive(Default)]
+struct Retry {
+    reason: String,
+    /// The delay that the node asks for.
+    after: Option<Duration>,
+    /// Whether the node accepts no connection.
+    down: bool,
 }
 
 #[derive(Deserialize)]
@@ -147,6 +156,11 @@ impl Api {
         })
     }
 
+    /// Creates a client for one node.
+    pub(crate) fn of_node(address: &str, access: &Access) -> anyhow::Result<Self> {
+        Self::new(&[address.to_owned()], access)
+    }
+
     /// A handle whose changes are conditional on this `ETag`. Older nodes give none.
     pub(crate) fn if_match(&self, tag: Option<HeaderValue>) -> Self {
         self.with_headers(tag.map(|tag| (IF_MATCH, tag)).into_iter().collect())
@@ -190,18 +204,15 @@ impl Api {
         loop {
             let node = (first + attempts as usize) % self.addresses.len();
             attempts += 1;
-            let (reason, after) =
-                match self.attempt(node, method.clone(), path, json.clone(), deadline).await {
-                    Attempt::Success(body, headers) => {
-                        self.has_connected.store(true, Ordering::Relaxed);
-                        return Ok(Answer { node, attempts, body, headers });
-                    }
-                    Attempt::Refused(error) => return Err(error),
-                    Attempt::Retry { reason, after, down } => {
-                        all_down &= down;
-                        (reason, after)
-                    }
-                };
+            let attempt = self.attempt(node, method.clone(), path, json.clone(), deadline).await?;
+            let Retry { reason, after, down } = match attempt {
+                Attempt::Success(body, headers) => {
+                    self.has_connected.store(true, Ordering::Relaxed);
+                    return Ok(Answer { node, attempts, body, headers });
+                }
+                Attempt::Retry(retry) => retry,
+            };
+            all_down &= down;
             // Try all other nodes before backing off.
             let round_is_over = (attempts as usize).is_multiple_of(self.addresses.len());
             let wait = after.unwrap_or(if round_is_over { pause } else { Duration::ZERO });
@@ -241,6 +252,11 @@ impl Api {
         self.ask(0, method, path, None, Instant::now() + CALL_TIMEOUT).await
     }
 
+    /// Makes a request without a body, with the default deadline, and ignores the response.
+    pub(crate) async fn execute(&self, method: Method, path: &str) -> Result<(), ApiError> {
+        self.call(0, method, path, None, Instant::now() + CALL_TIMEOUT).await.map(drop)
+    }
+
     /// Makes a request with a JSON body, with the default deadline.
     pub(crate) async fn submit<T: DeserializeOwned>(
         &self,
@@ -254,10 +270,8 @@ impl Api {
 
     /// Decodes a response, borrowing where possible.
     pub(crate) fn decode<'a, T: Deserialize<'a>>(&self, answer: &'a Answer) -> Result<T, ApiError> {
-        serde_json::from_slice(&answer.body).map_err(|error| ApiError::Unexpected {
-            address: self.addresses[answer.node].clone(),
-            reason: error.to_string(),
-        })
+        let address = &self.addresses[answer.node];
+        serde_json::from_slice(&answer.body).map_err(|error| unexpected(address, &error))
     }
 
     /// Streams a response line by line, from the first node that responds.
@@ -301,36 +315,21 @@ impl Api {
     ) -> anyhow::Result<(&'a String, Response)> {
         check_path(path)?;
         // The error to return if no node starts a response.
-        let mut reason = ApiError::NoAnswer("there is none".to_owned());
+        let mut reason = "there is none".to_owned();
         for address in addresses {
             let request = self.send(address, |url| self.http.get(format!("{url}{path}")));
-            let answer = match timeout_at(Instant::now() + self.timeout, request).await {
-                Ok(Ok(answer)) if answer.status().is_success() => answer,
+            reason = match timeout_at(Instant::now() + self.timeout, request).await {
+                Ok(Ok(answer)) if answer.status().is_success() => return Ok((address, answer)),
                 Ok(Ok(answer)) => {
                     let status = answer.status();
-                    match classify_error(
-                        address,
-                        status,
-                        &read_response(answer).await.unwrap_or_default(),
-                    ) {
-                        Attempt::Refused(why) => return Err(why.into()),
-                        Attempt::Retry { reason: why, .. } => reason = ApiError::NoAnswer(why),
-                        Attempt::Success(..) => {}
-                    }
-                    continue;
+                    let body = read_response(answer).await.unwrap_or_default();
+                    classify_error(address, status, &body)?.reason
                 }
-                Ok(Err(error)) => {
-                    reason = ApiError::NoAnswer(format!("{address}: {}", root_cause(&error)));
-                    continue;
-                }
-                Err(_) => {
-                    reason = ApiError::NoAnswer(format!("{address}: no answer in time"));
-                    continue;
-                }
+                Ok(Err(error)) => format!("{address}: {}", root_cause(&error)),
+                Err(_) => format!("{address}: no answer in time"),
             };
-            return Ok((address, answer));
         }
-        Err(reason.into())
+        Err(ApiError::NoAnswer(reason).into())
     }
 
     /// Sends a request. A remote node is called by HTTPS if its certificate can be verified, unless it or its proxy
@@ -360,7 +359,7 @@ impl Api {
         path: &str,
         json: Option<Bytes>,
         deadline: Instant,
-    ) -> Attempt {
+    ) -> Result<Attempt, ApiError> {
         let address = &self.addresses[node];
         let request = |url: &str| {
             let request = self.http.request(method.clone(), format!("{url}{path}"));
@@ -376,27 +375,21 @@ impl Api {
             anyhow::Ok((response.status(), headers, read_response(response).await?))
         };
         let until = deadline.min(Instant::now() + self.timeout);
-        match timeout_at(until, exchange).await {
+        let retry = match timeout_at(until, exchange).await {
             Ok(Ok((status, headers, body))) if status.is_success() => {
-                Attempt::Success(body, headers)
+                return Ok(Attempt::Success(body, headers));
             }
-            Ok(Ok((StatusCode::PRECONDITION_FAILED, ..))) => Attempt::Refused(ApiError::Changed),
-            Ok(Ok((status, _, body))) => classify_error(address, status, &body),
-            Ok(Err(error)) => match error.downcast_ref::<reqwest::Error>() {
-                Some(error) => {
-                    let reason = format!("{address}: {}", root_cause(error));
-                    Attempt::Retry { reason, after: None, down: error.is_connect() }
-                }
-                None => Attempt::Refused(ApiError::Unexpected {
-                    address: address.clone(),
-                    reason: error.to_string(),
-                }),
-            },
-            Err(_) => {
-                let reason = format!("{address}: no answer in time");
-                Attempt::Retry { reason, after: None, down: false }
+            Ok(Ok((StatusCode::PRECONDITION_FAILED, ..))) => return Err(ApiError::Changed),
+            Ok(Ok((status, _, body))) => classify_error(address, status, &body)?,
+            Ok(Err(error)) => {
+                let error: reqwest::Error =
+                    error.downcast().map_err(|why| unexpected(address, &why))?;
+                let reason = format!("{address}: {}", root_cause(&error));
+                Retry { reason, after: None, down: error.is_connect() }
             }
-        }
+            Err(_) => Retry { reason: format!("{address}: no answer in time"), ..Retry::default() },
+        };
+        Ok(Attempt::Retry(retry))
     }
 }
 
@@ -412,25 +405,24 @@ fn is_plaintext_server(error: &reqwest::Error) -> bool {
     cause.contains("corrupt message") || cause.contains("handshake eof")
 }
 
-/// Classifies an error response.
-fn classify_error(address: &str, status: StatusCode, body: &[u8]) -> Attempt {
-    match serde_json::from_slice::<ErrorResponse>(body) {
-        Ok(ErrorResponse { error }) if error.retry => Attempt::Retry {
+/// Classifies an error response: a temporary failure, or else the error that ends the call.
+fn classify_error(address: &str, status: StatusCode, body: &[u8]) -> Result<Retry, ApiError> {
+    match serde_json::from_slice(body).map(|ErrorResponse { error }| error) {
+        Ok(error) if error.retry => Ok(Retry {
             reason: remote_error(&format!("{address}: {} ({})", error.message, error.code)),
             after: error.retry_after_ms.map(Duration::from_millis),
             down: false,
-        },
-        Ok(ErrorResponse { error: ErrorBody { code, message, .. } }) => {
-            Attempt::Refused(ApiError::Refused { code, message })
-        }
-        Err(_) if status.is_server_error() => {
-            Attempt::Retry { reason: format!("{address}: {status}"), after: None, down: false }
-        }
-        Err(_) => Attempt::Refused(ApiError::Unexpected {
-            address: address.to_owned(),
-            reason: status.to_string(),
         }),
+        Ok(ErrorBody { code, message, .. }) => Err(ApiError::Refused { code, message }),
+        Err(_) if status.is_server_error() => {
+            Ok(Retry { reason: format!("{address}: {status}"), ..Retry::default() })
+        }
+        Err(_) => Err(unexpected(address, &status)),
     }
+}
+
+fn unexpected(address: &str, reason: &impl ToString) -> ApiError {
+    ApiError::Unexpected { address: address.to_owned(), reason: reason.to_string() }
 }
 
 /// The innermost reason: "connection refused" rather than "error sending request".
@@ -456,7 +448,7 @@ fn check_path(path: &str) -> Result<(), ApiError> {
 mod tests {
     use super::*;
 
-    fn classify(status: u16, body: &str) -> Attempt {
+    fn classify(status: u16, body: &str) -> Result<Retry, ApiError> {
         classify_error("a:1", StatusCode::from_u16(status).unwrap(), body.as_bytes())
     }
 
@@ -464,15 +456,15 @@ mod tests {
     fn retryable_errors_are_distinguished_from_permanent_ones() {
         let later = r#"{"error":{"code":"not_available","message":"no leader","retry":true,"retry_after_ms":7}}"#;
         assert!(
-            matches!(classify(503, later), Attempt::Retry { after: Some(after), .. } if after.as_millis() == 7)
+            matches!(classify(503, later), Ok(Retry { after: Some(after), .. }) if after.as_millis() == 7)
         );
         let never =
             r#"{"error":{"code":"not_found","message":"conversation not found","retry":false}}"#;
         assert!(
-            matches!(classify(404, never), Attempt::Refused(ApiError::Refused { code, .. }) if code == "not_found")
+            matches!(classify(404, never), Err(ApiError::Refused { code, .. }) if code == "not_found")
         );
-        assert!(matches!(classify(502, "<html>"), Attempt::Retry { .. }));
-        assert!(matches!(classify(404, "<html>"), Attempt::Refused(ApiError::Unexpected { .. })));
+        assert!(matches!(classify(502, "<html>"), Ok(Retry { .. })));
+        assert!(matches!(classify(404, "<html>"), Err(ApiError::Unexpected { .. })));
     }
 
     #[tokio::test]

@@ -89,16 +89,12 @@ pub struct Dev {
     metrics_listen: Option<SocketAddr>,
 }
 
-/// The requested cluster, merged with the file's settings.
+/// The cluster to run.
 struct Cluster {
-    nodes: Option<u16>,
-    port: Option<u16>,
+    /// The flags, completed from the settings file.
+    settings: Dev,
     data: PathBuf,
-    config: Option<PathBuf>,
-    engine: Option<String>,
-    peer_latency: Option<PeerLatency>,
     log: String,
-    metrics_listen: Option<SocketAddr>,
 }
 
 impl Dev {
@@ -108,7 +104,7 @@ impl Dev {
     }
 
     /// Merges the file's cluster-wide settings, and reports the others.
-    fn resolve_settings(self) -> anyhow::Result<Cluster> {
+    fn resolve_settings(mut self) -> anyhow::Result<Cluster> {
         let file = match &self.config {
             Some(path) => Settings::from_file(path)?,
             None => Settings::from_file_if_there(FILE_NAME.as_ref())?.unwrap_or_default(),
@@ -129,17 +125,11 @@ impl Dev {
                 own.join(", ")
             );
         }
-        let log = self.log.filter(|filter| !filter.is_empty()).or(file.log);
-        Ok(Cluster {
-            metrics_listen: self.metrics_listen.or(file.metrics_listen),
-            nodes: self.nodes,
-            port: self.port,
-            data: self.data.or(file.data).unwrap_or_else(|| DEFAULT_DATA.into()),
-            config: self.config.map(std::path::absolute).transpose()?,
-            engine: self.engine,
-            peer_latency: self.peer_latency,
-            log: log.unwrap_or_else(|| DEFAULT_LOG.to_owned()),
-        })
+        let log = self.log.take().filter(|filter| !filter.is_empty()).or(file.log);
+        let data = self.data.take().or(file.data).unwrap_or_else(|| DEFAULT_DATA.into());
+        self.metrics_listen = self.metrics_listen.or(file.metrics_listen);
+        self.config = self.config.map(std::path::absolute).transpose()?;
+        Ok(Cluster { settings: self, data, log: log.unwrap_or_else(|| DEFAULT_LOG.to_owned()) })
     }
 }
 
@@ -210,8 +200,8 @@ impl Cluster {
         let description = match Description::read(&path)? {
             Some(found) => self.check(found)?,
             None => describe(
-                self.nodes.unwrap_or(DEFAULT_NODES),
-                self.port.unwrap_or(DEFAULT_LISTEN.port()),
+                self.settings.nodes.unwrap_or(DEFAULT_NODES),
+                self.settings.port.unwrap_or(DEFAULT_LISTEN.port()),
             )?,
         };
         ClusterKeys::open_or_create(&self.data.join("keys"))?;
@@ -223,14 +213,14 @@ impl Cluster {
     fn check(&self, found: Description) -> anyhow::Result<Description> {
         let (count, folder) = (found.nodes.len(), self.data.display());
         let hint = "or specify another directory with --data";
-        if self.nodes.is_some_and(|nodes| usize::from(nodes) != count) {
+        if self.settings.nodes.is_some_and(|nodes| usize::from(nodes) != count) {
             bail!(
                 "{folder} holds a cluster of {count} nodes; start it with --nodes {count}, {hint}"
             );
         }
         let first = found.nodes.first().and_then(|node| node.client.parse::<SocketAddr>().ok());
         let port = first.with_context(|| format!("{folder}/{CLUSTER_FILE} names no node"))?.port();
-        if self.port.is_some_and(|requested| requested != port) {
+        if self.settings.port.is_some_and(|requested| requested != port) {
             bail!("{folder} holds a cluster on port {port}; start it with --port {port}, {hint}");
         }
         Ok(Description { keys: "keys".into(), ..found })
@@ -260,7 +250,7 @@ impl Cluster {
             description.nodes.iter().map(|node| format!("{}={}", node.id, node.peer)).collect();
         let data = std::path::absolute(&self.data)?;
         let folder = data.join(format!("node-{}", node.id));
-        let metrics = self.metrics_listen.map(|first| {
+        let metrics = self.settings.metrics_listen.map(|first| {
             let port = u16::try_from(u64::from(first.port()) + node.id - 1);
             port.map(|port| SocketAddr::new(first.ip(), port))
                 .context("--metrics-listen: the port is too high")
@@ -279,14 +269,19 @@ impl Cluster {
             // Nodes on loopback are reached where they listen, whatever a variable or the file says.
             .args(["--advertise", ""])
             .args(["--log", &self.log])
-            .args(self.engine.iter().flat_map(|engine| ["--engine", engine]))
-            .args(self.peer_latency.map(|latency| format!("--peer-latency={latency}")))
+            .args(self.settings.engine.iter().flat_map(|engine| ["--engine", engine]))
+            .args(self.settings.peer_latency.map(|latency| format!("--peer-latency={latency}")))
             .args(metrics.map(|address| format!("--metrics-listen={address}")))
             .arg("--keys")
             .arg(data.join("keys"))
             .arg("--data")
             .arg(&folder)
-            .args(self.config.iter().flat_map(|file| ["--config".as_ref(), file.as_os_str()]))
+            .args(
+                self.settings
+                    .config
+                    .iter()
+                    .flat_map(|file| ["--config".as_ref(), file.as_os_str()]),
+            )
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -358,16 +353,17 @@ mod tests {
 
     fn dev(nodes: impl Into<Option<u16>>, port: impl Into<Option<u16>>, data: &Path) -> Cluster {
         let (nodes, port, data) = (nodes.into(), port.into(), data.into());
-        Cluster {
+        let settings = Dev {
             metrics_listen: None,
             nodes,
             port,
-            data,
+            data: None,
             config: None,
             engine: None,
             peer_latency: None,
-            log: "warn".into(),
-        }
+            log: None,
+        };
+        Cluster { settings, data, log: "warn".into() }
     }
 
     #[test]

@@ -12,7 +12,7 @@ use roost_storage::model::UserId;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::output::{aligned, json_line, name, note, say, time};
+use super::output::{json_line, name, note, print_table, say, time};
 use super::target::Target;
 
 /// What all lists take.
@@ -55,13 +55,12 @@ impl Listing {
         if self.json {
             entries.iter().try_for_each(json_line)?;
         } else {
-            let mut rows = vec![columns.map(str::to_owned)];
-            for entry in entries {
-                rows.push(row(
-                    serde_json::from_value(entry).context("invalid response from the node")?
-                ));
-            }
-            aligned(&rows).iter().for_each(|line| say!("{line}"));
+            let entries: Result<Vec<T>, _> =
+                entries.into_iter().map(serde_json::from_value).collect();
+            print_table(
+                columns,
+                entries.context("invalid response from the node")?.into_iter().map(row),
+            );
         }
         if after.is_some() {
             note!("there may be more; raise --limit");

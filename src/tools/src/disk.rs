@@ -66,7 +66,7 @@ impl Disk {
         let access = self.target.access()?;
         let (mut max, mut failure) = (None, None);
         for node in self.target.survey().await? {
-            let api = Api::new(std::slice::from_ref(&node.address), &access)?;
+            let api = Api::of_node(&node.address, &access)?;
             let answer = match api.submit(Method::POST, DISK_DRY_RUN_PATH, request).await {
                 Ok(answer) => answer,
                 Err(why) => {

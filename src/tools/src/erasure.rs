@@ -8,9 +8,8 @@ use roost_api::erasure::{ERASURE_PATH, ErasureSettings, ErasureStatus, WAITING_F
 use roost_config::duration;
 use tokio::time::sleep;
 
-use super::api::Api;
 use super::exit::{Cause, Failure};
-use super::output::{aligned, json_line, note, say, text, time};
+use super::output::{json_line, note, print_table, say, text, time};
 use super::target::Target;
 
 /// The poll interval of `--wait`.
@@ -90,18 +89,8 @@ impl Nodes {
         &self,
         requested_ms: Option<u64>,
     ) -> anyhow::Result<(Vec<ErasureStatus>, Vec<String>)> {
-        let access = self.target.access()?;
-        let (mut all, mut failures) = (Vec::<ErasureStatus>::new(), Vec::new());
-        for node in self.target.survey().await? {
-            let api = Api::new(std::slice::from_ref(&node.address), &access)?;
-            match api.fetch(Method::GET, ERASURE_PATH).await {
-                Ok(status) => all.push(status),
-                Err(why) => failures.push(anyhow::Error::from(why).context(node.address)),
-            }
-        }
-        if all.is_empty() && !failures.is_empty() {
-            return Err(failures.swap_remove(0));
-        }
+        let (mut all, failures): (Vec<ErasureStatus>, _) =
+            self.target.at_each_node(Method::GET, ERASURE_PATH, None).await?;
         // A follower may not have applied the request yet.
         let newest_ms = all.iter().filter_map(|it| it.requested_ms).chain(requested_ms).max();
         all.iter_mut().for_each(|status| status.running |= status.requested_ms < newest_ms);
@@ -132,7 +121,7 @@ impl Nodes {
         if self.json {
             all.iter().try_for_each(json_line)?;
         } else {
-            print_table(&all);
+            print_statuses(&all);
         }
         problems.extend(all.iter().filter_map(problem));
         match problems.is_empty() {
@@ -150,14 +139,12 @@ fn print_deadline(status: &ErasureStatus) {
     }
 }
 
-fn print_table(all: &[ErasureStatus]) {
+fn print_statuses(all: &[ErasureStatus]) {
     all.first().into_iter().for_each(print_deadline);
     let row = |it: &ErasureStatus| {
         [it.node.to_string(), it.erased_before_ms.map_or("-".to_owned(), time), state(it)]
     };
-    let header = ["node", "erased up to", "state"].map(str::to_owned);
-    let rows: Vec<_> = [header].into_iter().chain(all.iter().map(row)).collect();
-    aligned(&rows).iter().for_each(|line| say!("{line}"));
+    print_table(["node", "erased up to", "state"], all.iter().map(row));
 }
 
 fn state(status: &ErasureStatus) -> String {

@@ -2,8 +2,6 @@
 //!
 //! They are listed in `roost --help` ([`CODES`]) and `docs/command-line.md`.
 
-use std::fmt;
-
 use roost_client::ClientError;
 use roost_client::protocol::{CloseCode, ErrorCode};
 use roost_config::ConfigError;
@@ -74,7 +72,8 @@ impl Cause {
 }
 
 /// An error with an explicit exit cause.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub struct Failure {
     pub(crate) cause: Cause,
     message: String,
@@ -86,14 +85,6 @@ impl Failure {
         Self { cause, message: message.into() }
     }
 }
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for Failure {}
 
 /// The exit code for an error.
 pub fn code(error: &anyhow::Error) -> u8 {

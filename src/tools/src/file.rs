@@ -14,7 +14,6 @@ use super::directory::{Listing, cell};
 use super::file_store;
 use super::output::{number, pretty_json, say};
 use super::target::Target;
-use super::webhook::ask;
 
 /// List and remove uploaded files, set users' quotas, and move files to a bucket
 #[derive(Debug, Args)]
@@ -111,15 +110,11 @@ impl File {
                 if json { pretty_json(&usage)? } else { print(usage) }
             }
             FileCommand::Quota { user, size, target } => {
-                print(
-                    target
-                        .api()?
-                        .submit(Method::PUT, &FILE_QUOTA_PATH.fill([&user]), &size)
-                        .await?,
-                );
+                let path = FILE_QUOTA_PATH.fill([&user]);
+                print(target.api()?.submit(Method::PUT, &path, &size).await?);
             }
             FileCommand::Remove { id, target } => {
-                ask(&target.api()?, Method::DELETE, &FILE_PATH.fill([&id]), None).await?;
+                target.api()?.execute(Method::DELETE, &FILE_PATH.fill([&id])).await?;
                 say!("file {id} is removed");
             }
         }

@@ -9,7 +9,7 @@ use roost_api::filter::{
 use serde_json::Value;
 
 use super::output::{name, pretty_json, say};
-use super::target::Target;
+use super::target::{Inquiry, Target};
 
 /// Have your backend moderate messages before they are stored
 ///
@@ -49,23 +49,11 @@ enum Action {
         target: Target,
     },
     /// Show the filter and its errors
-    Status {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-        #[command(flatten)]
-        target: Target,
-    },
+    Status(Inquiry),
     /// Rotate the filter's secret; requests are also signed with the previous one
-    Secret {
-        #[command(flatten)]
-        target: Target,
-    },
+    Secret(Target),
     /// Remove the filter, so that messages are stored unchecked
-    Remove {
-        #[command(flatten)]
-        target: Target,
-    },
+    Remove(Target),
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -110,14 +98,12 @@ impl Filter {
                 let request = NewFilter { url, timeout_ms, otherwise, back_ends: backends, kinds };
                 target.api()?.submit(Method::PUT, FILTER_PATH, &request).await?
             }
-            Action::Secret { target } => {
-                target.api()?.fetch(Method::POST, FILTER_SECRET_PATH).await?
-            }
-            Action::Remove { target } => {
+            Action::Secret(target) => target.api()?.fetch(Method::POST, FILTER_SECRET_PATH).await?,
+            Action::Remove(target) => {
                 target.api()?.fetch::<Removed>(Method::DELETE, FILTER_PATH).await?;
                 return Ok(());
             }
-            Action::Status { json, target } => return show(&target, json).await,
+            Action::Status(Inquiry { json, target }) => return show(&target, json).await,
         };
         set.secret.iter().for_each(|secret| say!("{secret}"));
         Ok(())

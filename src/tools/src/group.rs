@@ -20,14 +20,13 @@ use roost_client::protocol::{
 };
 use roost_client::{Calls as _, Client, ClientError, Requests as _};
 use roost_storage::model::{ConversationId, UserId};
+use serde::de::IgnoredAny;
 use serde_json::Value;
-use tokio::time::Instant;
 
-use super::connect::{CALL_TIMEOUT, as_user};
+use super::connect::as_user;
 use super::directory;
-use super::output::{aligned, json_line, name, say, time};
+use super::output::{json_line, name, print_table, say, time};
 use super::target::{Actor, Target};
-use super::webhook::ask;
 
 /// List, create and change groups and channels
 #[derive(Debug, Args)]
@@ -58,8 +57,10 @@ enum GroupCommand {
     Join(Join),
     Members(ShowMembers),
     Readers(ShowReaders),
-    Add(Add),
-    Remove(Remove),
+    /// Add members to a group or a channel
+    Add(Change),
+    /// Remove members from a group or a channel
+    Remove(Change),
     Keep(Keep),
     Set(permissions::Set),
 }
@@ -154,20 +155,6 @@ struct ShowReaders {
     actor: Actor,
 }
 
-/// Add members to a group or a channel
-#[derive(Debug, Args)]
-struct Add {
-    #[command(flatten)]
-    change: Change,
-}
-
-/// Remove members from a group or a channel
-#[derive(Debug, Args)]
-struct Remove {
-    #[command(flatten)]
-    change: Change,
-}
-
 /// Change how long a conversation retains its messages
 ///
 /// Also applies to existing messages. Deleted messages cannot be recovered.
@@ -217,8 +204,8 @@ impl Group {
             GroupCommand::Join(join) => join.run().await,
             GroupCommand::Members(members) => members.run().await,
             GroupCommand::Readers(readers) => readers.run().await,
-            GroupCommand::Add(Add { change }) => change.run(&Method::PUT).await,
-            GroupCommand::Remove(Remove { change }) => change.run(&Method::DELETE).await,
+            GroupCommand::Add(change) => change.run(&Method::PUT).await,
+            GroupCommand::Remove(change) => change.run(&Method::DELETE).await,
             GroupCommand::Set(set) => set.run().await,
             GroupCommand::Keep(keep) => keep.run().await,
         }
@@ -244,20 +231,12 @@ impl List {
         if self.json {
             return found.iter().try_for_each(json_line);
         }
-        let mut rows = vec![["id", "kind", "role", "unread", "name"].map(str::to_owned)];
-        rows.extend(found.iter().map(|conversation| {
-            [
-                name(&conversation.id).into_owned(),
-                conversation.kind.to_string(),
-                conversation.role.to_string(),
-                conversation.unread.to_string(),
-                conversation
-                    .name
-                    .as_deref()
-                    .map_or_else(|| "-".to_owned(), |n| name(n).into_owned()),
-            ]
-        }));
-        aligned(&rows).iter().for_each(|line| say!("{line}"));
+        let rows = found.iter().map(|it| {
+            let title = it.name.as_deref().map_or("-".into(), name).into_owned();
+            let id = name(&it.id).into_owned();
+            [id, it.kind.to_string(), it.role.to_string(), it.unread.to_string(), title]
+        });
+        print_table(["id", "kind", "role", "unread", "name"], rows);
         Ok(())
     }
 }
@@ -329,17 +308,16 @@ impl ShowMembers {
     async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
         let path = CONVERSATION_PATH.fill([&self.conversation]);
-        let deadline = Instant::now() + CALL_TIMEOUT;
+
         if self.json {
             // Print the node's response unchanged, whatever its version.
-            return json_line(&api.ask::<Value>(0, Method::GET, &path, None, deadline).await?);
+            return json_line(&api.fetch::<Value>(Method::GET, &path).await?);
         }
-        let found: ConversationDetails = api.ask(0, Method::GET, &path, None, deadline).await?;
-        let mut rows = vec![["user", "role", "since"].map(str::to_owned)];
-        rows.extend(found.members.iter().map(|member| {
+        let found: ConversationDetails = api.fetch(Method::GET, &path).await?;
+        let rows = found.members.iter().map(|member| {
             [name(&member.user).into_owned(), member.role.to_string(), time(member.joined_at_ms)]
-        }));
-        aligned(&rows).iter().for_each(|line| say!("{line}"));
+        });
+        print_table(["user", "role", "since"], rows);
         Ok(())
     }
 }
@@ -381,15 +359,15 @@ impl Keep {
     async fn run(self) -> anyhow::Result<()> {
         let id = self.conversation.as_str();
         let path = RETENTION_PATH.fill([&id]);
-        let request = serde_json::json!(RetentionChange { retention: self.time });
+        let request = RetentionChange { retention: self.time };
+        let api = self.target.api()?;
         if self.dry_run {
             let path = RETENTION_DRY_RUN_PATH.fill([&id]);
-            let response = ask(&self.target.api()?, Method::POST, &path, Some(request)).await?;
-            let RetentionForecast { messages } = serde_json::from_slice(&response)?;
+            let RetentionForecast { messages } = api.submit(Method::POST, &path, &request).await?;
             say!("would delete {messages} messages now; nothing was changed");
             return Ok(());
         }
-        ask(&self.target.api()?, Method::PUT, &path, Some(request)).await?;
+        api.submit::<IgnoredAny>(Method::PUT, &path, &request).await?;
         say!("{} was changed", name(id));
         Ok(())
     }
@@ -401,9 +379,8 @@ impl Change {
         let mut count = 0;
         for member in &self.members {
             let path = MEMBER_PATH.fill([&self.conversation, member]);
-            let deadline = Instant::now() + CALL_TIMEOUT;
-            let now: MembersCount = api.ask(0, method.clone(), &path, None, deadline).await?;
-            count = now.members;
+
+            count = api.fetch::<MembersCount>(method.clone(), &path).await?.members;
         }
         say!("{} has {count} members", name(self.conversation.as_str()));
         Ok(())

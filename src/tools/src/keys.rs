@@ -8,9 +8,7 @@ use reqwest::Method;
 use roost_api::authority::{TOKEN_KEY_PATH, TokenKeyRetired};
 use roost_config::keys::ClusterKeys;
 use roost_config::{DEFAULT_DATA, NodeConfig, Peers, host_of, path_parser};
-use tokio::time::Instant;
 
-use super::connect::CALL_TIMEOUT;
 use super::output::say;
 use super::rotate_ca::RotateCa;
 use super::target::Target;
@@ -93,8 +91,7 @@ async fn retire(kid: Option<String>, target: &Target) -> anyhow::Result<()> {
         None => target.folders.open_keys()?.token().kid.clone(),
     };
     let path = TOKEN_KEY_PATH.fill([&kid]);
-    let deadline = Instant::now() + CALL_TIMEOUT;
-    target.api()?.ask::<TokenKeyRetired>(0, Method::DELETE, &path, None, deadline).await?;
+    target.api()?.fetch::<TokenKeyRetired>(Method::DELETE, &path).await?;
     say!("tokens that {kid} signed are refused from now on, with all that they issued");
     Ok(())
 }
@@ -138,10 +135,7 @@ impl Init {
         }
         let keys = ClusterKeys::open_or_create(&folder)?;
         for (id, address) in &self.nodes.0 {
-            keys.issue_node(
-                *id,
-                &host_of(address).map(str::to_owned).into_iter().collect::<Vec<_>>(),
-            )?;
+            keys.issue_node(*id, host_of(address).map(str::to_owned).as_slice())?;
         }
         say!("keys: {}", folder.display());
         say!("token key: {}", keys.token().kid);

@@ -139,10 +139,7 @@ enum Action {
     ///
     /// Tokens expire by the latest time that the log has reached. Run this if the clocks were ahead, and are right now.
     /// Tokens that had expired in between are valid again.
-    AcceptClock {
-        #[command(flatten)]
-        target: Target,
-    },
+    AcceptClock(Target),
 }
 
 impl Node {
@@ -178,7 +175,7 @@ impl Node {
             Action::Remove { node, retire_keys, target } => {
                 remove(node, retire_keys, &target).await
             }
-            Action::AcceptClock { target } => {
+            Action::AcceptClock(target) => {
                 let accepted: ClockAccepted = target.api()?.fetch(Method::POST, CLOCK_PATH).await?;
                 say!("tokens expire by the cluster's clocks, which show {}", time(accepted.now_ms));
                 Ok(())

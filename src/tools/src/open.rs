@@ -3,14 +3,11 @@
 use std::io::{self, IsTerminal as _};
 use std::path::Path;
 
-use bytes::Bytes;
 use clap::Args;
 use reqwest::Method;
 use roost_api::pages::{LINKS_PATH, Link, NewLink, WebPage};
-use tokio::time::Instant;
 
 use super::api::Api;
-use super::connect::CALL_TIMEOUT;
 use super::output::{announce, invocation, say};
 use super::target::{Folders, Target};
 use crate::output::data_flag;
@@ -43,10 +40,7 @@ impl Open {
 }
 
 async fn link(api: &Api, page: WebPage) -> anyhow::Result<String> {
-    let request = Bytes::from(serde_json::to_vec(&NewLink { page })?);
-    let deadline = Instant::now() + CALL_TIMEOUT;
-    let response = api.call(0, Method::POST, LINKS_PATH, Some(request), deadline).await?;
-    Ok(serde_json::from_slice::<Link>(&response.body)?.url)
+    Ok(api.submit::<Link>(Method::POST, LINKS_PATH, &NewLink { page }).await?.url)
 }
 
 /// Prints the pages' address. The sign-in link is a secret, so it goes only to a terminal, never into a journal.

@@ -170,6 +170,12 @@ pub fn aligned<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
     rows.iter().map(line).collect()
 }
 
+/// Prints a header and rows, [`aligned`].
+pub fn print_table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) {
+    let rows = Vec::from_iter([header.map(str::to_owned)].into_iter().chain(rows));
+    aligned(&rows).iter().for_each(|row| line(format_args!("{row}")));
+}
+
 /// A time in milliseconds since the Unix epoch as RFC 3339 in UTC.
 pub fn time(at_ms: u64) -> String {
     // RFC 3339 ends at the year 9999, which no log reaches.

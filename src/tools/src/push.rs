@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::output::{name, note, pretty_json, say, text};
 use super::status::failures;
 use super::survey::Answer;
-use super::target::Target;
+use super::target::{Inquiry, Target};
 
 /// Manage the senders of push notifications: Web Push, APNs and FCM
 ///
@@ -53,13 +53,7 @@ enum Action {
         push_token: Option<String>,
     },
     /// Show the senders, with their progress and errors
-    Status {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-        #[command(flatten)]
-        target: Target,
-    },
+    Status(Inquiry),
     /// Stop sending; notifications wait for up to an hour
     Pause(Named),
     /// Send again, also after a restore
@@ -151,18 +145,15 @@ impl Push {
                 let PushTested { results } =
                     api.submit(Method::POST, &SENDER_TEST_PATH.fill([&sender.name]), &test).await?;
                 for result in &results {
-                    let device = result
-                        .device
-                        .as_deref()
-                        .map(|id| format!("{}  ", name(id)))
-                        .unwrap_or_default();
+                    let device = result.device.as_deref().map(|id| format!("{}  ", name(id)));
+                    let device = device.unwrap_or_default();
                     say!("{device}{}", text(result.error.as_deref().unwrap_or("accepted")));
                 }
                 if results.iter().any(|result| result.error.is_some()) {
                     bail!("the push service did not accept the notification");
                 }
             }
-            Action::Status { json, target } => {
+            Action::Status(Inquiry { json, target }) => {
                 let senders: Senders = target
                     .at_leader(SENDERS_PATH, |it: &Senders| it.leader == Some(it.node))
                     .await?;
@@ -175,11 +166,8 @@ impl Push {
             Action::Pause(sender) => sender.pause(true).await?,
             Action::Resume(sender) => sender.pause(false).await?,
             Action::Remove(sender) => {
-                sender
-                    .target
-                    .api()?
-                    .fetch::<Deleted>(Method::DELETE, &SENDER_PATH.fill([&sender.name]))
-                    .await?;
+                let path = SENDER_PATH.fill([&sender.name]);
+                sender.target.api()?.fetch::<Deleted>(Method::DELETE, &path).await?;
             }
         }
         Ok(())
@@ -188,11 +176,8 @@ impl Push {
 
 impl Named {
     async fn pause(&self, paused: bool) -> anyhow::Result<()> {
-        self.target
-            .api()?
-            .submit::<Pause>(Method::PUT, &SENDER_PAUSE_PATH.fill([&self.name]), &Pause { paused })
-            .await
-            .map(drop)
+        let path = SENDER_PAUSE_PATH.fill([&self.name]);
+        self.target.api()?.submit::<Pause>(Method::PUT, &path, &Pause { paused }).await.map(drop)
     }
 }
 
@@ -229,12 +214,8 @@ impl Set {
             url: self.url,
             skip_check: self.skip_check,
         };
-        let set: SenderSet = self
-            .sender
-            .target
-            .api()?
-            .submit(Method::PUT, &SENDER_PATH.fill([&self.sender.name]), &request)
-            .await?;
+        let path = SENDER_PATH.fill([&self.sender.name]);
+        let set: SenderSet = self.sender.target.api()?.submit(Method::PUT, &path, &request).await?;
         if let Some(why) = &set.unchecked {
             note!("the credentials are stored, but could not be checked: {}", text(why));
         }

@@ -10,7 +10,6 @@ use super::directory::{Listing, cell};
 use super::output::{name, say, time};
 use super::tail::message_text;
 use super::target::Target;
-use super::webhook::ask;
 
 /// List and close users' reports of messages and other users
 #[derive(Debug, Args)]
@@ -51,7 +50,7 @@ impl Report {
                 listing.print((REPORTS_PATH, "reports"), &[], columns, row).await
             }
             ReportCommand::Close(Close { id, target }) => {
-                ask(&target.api()?, Method::DELETE, &REPORT_PATH.fill([&id]), None).await?;
+                target.api()?.execute(Method::DELETE, &REPORT_PATH.fill([&id])).await?;
                 say!("report {id} is closed");
                 Ok(())
             }

@@ -10,7 +10,6 @@ use roost_api::authority::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::connect::CALL_TIMEOUT;
 use super::exit::{Cause, Failure};
 use super::output::{name, note, say};
 use super::target::Target;
@@ -65,7 +64,7 @@ impl RotateCa {
         let Self { action, target } = self;
         // Rebuild the client for each call, since the rotation changes the trusted CAs in the key directory.
         let ask = async |method, path: &str| -> anyhow::Result<Ca> {
-            Ok(target.api()?.ask(0, method, path, None, Instant::now() + CALL_TIMEOUT).await?)
+            Ok(target.api()?.fetch(method, path).await?)
         };
         let mut ca = match action {
             Action::Start => ask(Method::POST, CA_ROTATION_PATH).await?,

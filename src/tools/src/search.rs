@@ -22,7 +22,7 @@ use tokio::time::sleep;
 use super::api::Api;
 use super::connect::as_user;
 use super::exit::{Cause, Failure};
-use super::output::{aligned, json_line, name, note, say, styled_line, text, time};
+use super::output::{json_line, name, note, print_table, say, styled_line, text, time};
 use super::target::{Actor, Link, Target, dashed};
 
 /// Poll interval of `--wait`.
@@ -200,12 +200,8 @@ impl Search {
 }
 
 fn for_backend(page: protocol::Search) -> SearchRequest {
-    let mut request = SearchRequest::default();
-    (request.text, request.conversation, request.sender) =
-        (page.text, page.conversation, page.sender);
-    (request.from_ms, request.to_ms) = (page.from_ms, page.to_ms);
-    (request.after, request.limit) = (page.after, page.limit);
-    request
+    let protocol::Search { text, conversation, sender, from_ms, to_ms, after, limit, .. } = page;
+    SearchRequest { text, conversation, sender, from_ms, to_ms, after, limit, ..Default::default() }
 }
 
 /// A hit as one line, with its matches between two marks. All else in it is escaped.
@@ -295,21 +291,7 @@ impl Nodes {
         path: &str,
         only: Option<u64>,
     ) -> anyhow::Result<Vec<SearchStatus>> {
-        let access = self.target.access()?;
-        let (mut found, mut failures) = (Vec::new(), Vec::new());
-        for node in self.target.survey().await? {
-            if only.is_some() && node.node().is_some() && only != node.node() {
-                continue;
-            }
-            let api = Api::new(std::slice::from_ref(&node.address), &access)?;
-            match api.fetch(method.clone(), path).await {
-                Ok(status) => found.push(status),
-                Err(why) => failures.push(anyhow::Error::from(why).context(node.address)),
-            }
-        }
-        if found.is_empty() && !failures.is_empty() {
-            return Err(failures.swap_remove(0));
-        }
+        let (found, failures) = self.target.at_each_node(method, path, only).await?;
         failures.iter().for_each(|why| note!("{why:#}"));
         Ok(found)
     }
@@ -329,10 +311,8 @@ impl Nodes {
         if self.json {
             return all.iter().try_for_each(json_line);
         }
-        let header = ["node", "state", "messages", "MiB", "lag", "oldest deletion", "problem"]
-            .map(str::to_owned);
-        let rows: Vec<_> = [header].into_iter().chain(all.iter().map(row)).collect();
-        aligned(&rows).iter().for_each(|line| say!("{line}"));
+        let header = ["node", "state", "messages", "MiB", "lag", "oldest deletion", "problem"];
+        print_table(header, all.iter().map(row));
         Ok(())
     }
 }

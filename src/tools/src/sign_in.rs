@@ -11,7 +11,7 @@ use roost_api::sign_in::{
 use roost_storage::model::UserId;
 
 use super::output::{aligned, name, note, pretty_json, say, text};
-use super::target::Target;
+use super::target::{Inquiry, Target};
 
 /// Let people sign in to /chat and /console, with an OpenID Connect provider or by invitation
 #[derive(Debug, Args)]
@@ -29,13 +29,7 @@ pub struct SignIn {
 enum Action {
     Set(Box<Set>),
     /// Show the settings
-    Status {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-        #[command(flatten)]
-        target: Target,
-    },
+    Status(Inquiry),
     /// Give a user, with its messages, to the next account that signs in with its ID
     ///
     /// The user is signed out on all devices. Use it when the provider has replaced a person's account, or a person who has signed in
@@ -47,10 +41,7 @@ enum Action {
         target: Target,
     },
     /// Remove the settings; those who have signed in stay so, and invitations keep working
-    Remove {
-        #[command(flatten)]
-        target: Target,
-    },
+    Remove(Target),
 }
 
 /// Replace all settings, and print the redirect addresses to register at the provider
@@ -99,7 +90,7 @@ impl SignIn {
     pub async fn run(self) -> anyhow::Result<()> {
         match self.action {
             Action::Set(set) => print(&set.submit().await?),
-            Action::Status { json, target } => {
+            Action::Status(Inquiry { json, target }) => {
                 let status: SignInStatus = target.api()?.fetch(Method::GET, SETTINGS_PATH).await?;
                 if json { pretty_json(&status)? } else { print(&status) }
             }
@@ -110,7 +101,7 @@ impl SignIn {
                     name(user.as_str())
                 );
             }
-            Action::Remove { target } => {
+            Action::Remove(target) => {
                 target.api()?.fetch::<Removed>(Method::DELETE, SETTINGS_PATH).await?;
             }
         }
@@ -120,24 +111,18 @@ impl SignIn {
 
 impl Set {
     async fn submit(self) -> anyhow::Result<SignInStatus> {
-        let Self {
-            url, join, client_secret, users, admins, scopes, groups_claim, user_claim, ..
-        } = self;
-        let provider = self.issuer.zip(self.client_id).map(|(issuer, client_id)| {
-            let session_s = self.session.map(|time| time.as_secs());
-            SignInProvider {
-                issuer,
-                client_id,
-                client_secret,
-                users,
-                admins,
-                scopes,
-                groups_claim,
-                user_claim,
-                session_s,
-            }
+        let provider = self.issuer.zip(self.client_id).map(|(issuer, client_id)| SignInProvider {
+            issuer,
+            client_id,
+            client_secret: self.client_secret,
+            users: self.users,
+            admins: self.admins,
+            scopes: self.scopes,
+            groups_claim: self.groups_claim,
+            user_claim: self.user_claim,
+            session_s: self.session.map(|time| time.as_secs()),
         });
-        let settings = SignInSettings { url, join, provider };
+        let settings = SignInSettings { url: self.url, join: self.join, provider };
         self.target.api()?.submit(Method::PUT, SETTINGS_PATH, &settings).await
     }
 }

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use super::access::Access;
 use super::api::{Api, ApiError};
 use super::exit::Cause;
+use super::status::statuses;
 
 /// Response timeout for one node.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -66,7 +67,7 @@ pub(crate) async fn ask_node(api: &Api, deadline: Instant) -> Result<NodeStatus,
 }
 
 async fn ask(address: String, access: &Access) -> anyhow::Result<Answer> {
-    let api = Api::new(std::slice::from_ref(&address), access)?;
+    let api = Api::of_node(&address, access)?;
     let response = ask_node(&api, Instant::now() + TIMEOUT).await;
     let refuses = matches!(&response, Err(ApiError::Refused { code, .. })
         if Cause::of(ErrorCode::from_text(code)) == Cause::Unauthorized);
@@ -100,8 +101,7 @@ pub(crate) async fn ask_all(
 /// All members that any node lists, with their candidate addresses. Some may be stale after a move.
 fn members(answers: &[Answer]) -> BTreeMap<u64, Vec<String>> {
     let mut members: BTreeMap<u64, Vec<String>> = BTreeMap::new();
-    let statuses = answers.iter().filter_map(|answer| answer.status.as_ref());
-    for (id, member) in statuses.flat_map(|status| &status.nodes) {
+    for (id, member) in statuses(answers).flat_map(|status| &status.nodes) {
         let candidates = members.entry(*id).or_default();
         for address in addresses(member) {
             if !candidates.contains(&address) {
@@ -113,7 +113,7 @@ fn members(answers: &[Answer]) -> BTreeMap<u64, Vec<String>> {
 }
 
 fn responding_nodes(answers: &[Answer]) -> BTreeSet<u64> {
-    answers.iter().filter_map(|answer| answer.status.as_ref()).map(|status| status.node).collect()
+    statuses(answers).map(|status| status.node).collect()
 }
 
 /// The next address to try for each member that has not responded.

@@ -356,52 +356,36 @@ fn close_error(client: &Client) -> ClientError {
 
 /// Formats an item as one human-readable line.
 fn format_item(item: &Item) -> String {
-    let seq = item.seq;
-    match &item.content {
+    let what = match &item.content {
         ItemContent::Message { conversation, message } => {
-            format!(
-                "{seq} {} {} {}",
-                time(message.at_ms),
-                name(conversation),
-                message_text(message)
-            )
+            let at = time(message.at_ms);
+            return format!("{} {at} {} {}", item.seq, name(conversation), message_text(message));
         }
         ItemContent::Member { conversation, user, change } => {
-            format!("{seq} - {} {} {change}", name(conversation), name(user))
+            format!("{} {} {change}", name(conversation), name(user))
         }
         ItemContent::Edit { conversation, message } => {
-            format!(
-                "{seq} - {} {} edited {}: {}",
-                name(conversation),
-                name(&message.sender),
-                message.seq,
-                body(message)
-            )
+            let sender = name(&message.sender);
+            format!("{} {sender} edited {}: {}", name(conversation), message.seq, body(message))
         }
         ItemContent::Recall { conversation, message } => {
-            format!(
-                "{seq} - {} message {} of {} recalled",
-                name(conversation),
-                message.seq,
-                name(&message.sender)
-            )
+            let sender = name(&message.sender);
+            format!("{} message {} of {sender} recalled", name(conversation), message.seq)
         }
         ItemContent::Read { conversation, read } => {
-            format!("{seq} - {} {} read up to {}", name(conversation), name(&read.user), read.seq)
+            format!("{} {} read up to {}", name(conversation), name(&read.user), read.seq)
         }
         ItemContent::Reaction { conversation, reaction } => {
-            let Reacted { seq: message, user, text, on, .. } = reaction;
+            let Reacted { seq, user, text, on, .. } = reaction;
             let change = if *on { "reacts" } else { "no longer reacts" };
-            let (conversation, user, text) = (name(conversation), name(user), name(text));
-            format!("{seq} - {conversation} {user} {change} to {message}: {text}")
+            format!("{} {} {change} to {seq}: {}", name(conversation), name(user), name(text))
         }
-        ItemContent::Conversation { conversation } => {
-            format!("{seq} - {} was changed", name(conversation))
-        }
-        ItemContent::Relation { relation } => format!("{seq} - {}", format_relation(relation)),
-        ItemContent::Expired => format!("{seq} - expired"),
-        _ => format!("{seq} - {}", name(item.kind())),
-    }
+        ItemContent::Conversation { conversation } => format!("{} was changed", name(conversation)),
+        ItemContent::Relation { relation } => format_relation(relation),
+        ItemContent::Expired => "expired".to_owned(),
+        _ => name(item.kind()).into_owned(),
+    };
+    format!("{} - {what}", item.seq)
 }
 
 /// Describes a relation.

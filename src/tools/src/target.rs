@@ -12,12 +12,14 @@ use anyhow::{Context as _, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::Args;
+use reqwest::Method;
 use roost_client::{ClientOptions, Endpoint, Transport, Trust};
 use roost_config::auth::{Grant, Rights, SigningKey};
 use roost_config::keys::{ClusterKeys, TokenKeys, is_retired};
 use roost_config::{DEFAULT_DATA, DEFAULT_LISTEN, FILE_NAME, Settings, host_of, path_parser};
 use roost_storage::model::{DeviceId, UserId};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use super::access::Access;
 use super::api::Api;
@@ -130,6 +132,16 @@ pub struct Target {
     pub(crate) token: Option<String>,
 }
 
+/// The arguments of a command that only shows something.
+#[derive(Debug, Args)]
+pub(crate) struct Inquiry {
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
 /// What a command needs besides to connect as a user.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Link {
@@ -236,11 +248,10 @@ impl Target {
             }
             (Some(user), _) => Ok(user.clone()),
             (None, Some(user)) => Ok(user),
-            (None, None) => Err(Failure::new(
-                Cause::Usage,
-                "--as is needed: there is no token that names a user",
-            )
-            .into()),
+            (None, None) => {
+                let message = "--as is needed: there is no token that names a user";
+                Err(Failure::new(Cause::Usage, message).into())
+            }
         }
     }
 
@@ -248,7 +259,7 @@ impl Target {
     fn user_token(&self, user: &UserId, device: Option<DeviceId>) -> anyhow::Result<String> {
         match self.given_token() {
             Some(token) => Ok(token),
-            None => mint(&self.folders.signing_key()?, user.clone(), device, false),
+            None => self.minter()?.mint(user.clone(), device, Rights::User),
         }
     }
 
@@ -256,7 +267,7 @@ impl Target {
     pub(crate) fn admin_token(&self) -> anyhow::Result<String> {
         match self.given_token() {
             Some(token) => Ok(token),
-            None => mint(&self.folders.signing_key()?, UserId::new(ADMIN)?, None, true),
+            None => self.minter()?.mint(UserId::new(ADMIN)?, None, Rights::Admin),
         }
     }
 
@@ -281,15 +292,42 @@ impl Target {
         ask_all(self.addresses()?, &self.access()?).await
     }
 
+    /// Makes the same request at each node, or `only` at one. Returns the answers, and why other nodes gave none.
+    ///
+    /// # Errors
+    /// The first failure, if no node answers.
+    pub(crate) async fn at_each_node<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        only: Option<u64>,
+    ) -> anyhow::Result<(Vec<T>, Vec<anyhow::Error>)> {
+        let access = self.access()?;
+        let (mut found, mut failures) = (Vec::new(), Vec::new());
+        for node in self.survey().await? {
+            if only.is_some() && node.node().is_some() && only != node.node() {
+                continue;
+            }
+            match Api::of_node(&node.address, &access)?.fetch(method.clone(), path).await {
+                Ok(answer) => found.push(answer),
+                Err(why) => failures.push(anyhow::Error::from(why).context(node.address)),
+            }
+        }
+        if found.is_empty() && !failures.is_empty() {
+            return Err(failures.swap_remove(0));
+        }
+        Ok((found, failures))
+    }
+
     /// Reads a path from the leader, even if its address was not given. Falls back to another node's response.
-    pub(crate) async fn at_leader<T: serde::de::DeserializeOwned>(
+    pub(crate) async fn at_leader<T: DeserializeOwned>(
         &self,
         path: &str,
         is_from_leader: impl Fn(&T) -> bool,
     ) -> anyhow::Result<T> {
         let (access, mut found) = (self.access()?, None);
         let read = async |address: String| -> anyhow::Result<T> {
-            Ok(Api::new(&[address], &access)?.fetch(reqwest::Method::GET, path).await?)
+            Ok(Api::of_node(&address, &access)?.fetch(Method::GET, path).await?)
         };
         for address in self.addresses()? {
             match read(address).await {
@@ -400,19 +438,17 @@ pub(crate) struct Minter(SigningKey);
 impl Minter {
     /// A new token for `user`. It has a backend's rights, so that users' limits do not hold a benchmark back.
     pub(crate) fn token(&self, user: UserId) -> anyhow::Result<String> {
-        let rights = Rights::Backend;
-        Ok(self.0.mint(&Grant { user, device: None, rights, ttl_s: OWN_TOKEN_TTL_S })?)
+        self.mint(user, None, Rights::Backend)
     }
-}
 
-fn mint(
-    key: &SigningKey,
-    user: UserId,
-    device: Option<DeviceId>,
-    admin: bool,
-) -> anyhow::Result<String> {
-    let rights = if admin { Rights::Admin } else { Rights::User };
-    Ok(key.mint(&Grant { user, device, rights, ttl_s: OWN_TOKEN_TTL_S })?)
+    fn mint(
+        &self,
+        user: UserId,
+        device: Option<DeviceId>,
+        rights: Rights,
+    ) -> anyhow::Result<String> {
+        Ok(self.0.mint(&Grant { user, device, rights, ttl_s: OWN_TOKEN_TTL_S })?)
+    }
 }
 
 /// An address's `host:port`, without its scheme.

@@ -33,15 +33,12 @@ enum Action {
     /// Exits with status 0 if all voters respond, can serve, agree and are caught up; otherwise reports what to wait
     /// for and exits with status 7. It also refuses a cluster older than 0.1.5, whose nodes must all be stopped first. While a
     /// node runs 0.1.5 or older, it lists what this build changes for the cluster.
-    Check {
-        #[command(flatten)]
-        target: Target,
-    },
+    Check(Target),
 }
 
 impl Upgrade {
     pub async fn run(self) -> anyhow::Result<()> {
-        let Action::Check { target } = self.action;
+        let Action::Check(target) = self.action;
         let mut answers = target.survey().await?;
         table(&answers).iter().for_each(|line| say!("{line}"));
         changes::show_for_cluster(&answers, &target).await;

@@ -8,7 +8,7 @@ use roost_api::usage::{USAGE_PATH, USER_LIMITS_PATH, Usage};
 use roost_storage::model::UserId;
 use serde_json::{Map, Value};
 
-use super::output::{aligned, name, note, number, pretty_json, say};
+use super::output::{name, note, number, pretty_json, print_table};
 use super::policy;
 use super::target::Target;
 
@@ -33,16 +33,12 @@ impl Top {
         if self.json {
             return pretty_json(&usage);
         }
-        let mut rows =
-            vec![["USER", "WRITES", "BYTES", "REFERENCES", "READ MS", "LIMITED"].map(String::from)];
-        rows.extend(usage.users.iter().map(|it| {
+        let rows = usage.users.iter().map(|it| {
             let [writes, bytes, references, read_ms, limited] =
                 [it.writes, it.bytes, it.references, it.read_us / 1_000, it.limited].map(number);
             [name(&it.user).into_owned(), writes, bytes, references, read_ms, limited]
-        }));
-        for line in aligned(&rows) {
-            say!("{line}");
-        }
+        });
+        print_table(["USER", "WRITES", "BYTES", "REFERENCES", "READ MS", "LIMITED"], rows);
         Ok(())
     }
 }

@@ -17,7 +17,6 @@ use tokio::time::sleep;
 
 use super::output::{json_line, name, note, say};
 use super::target::Target;
-use super::webhook::ask;
 use super::{directory, files, invite, usage};
 
 /// Poll interval of a deletion's progress.
@@ -158,23 +157,16 @@ impl Delete {
             Messages::Keep => "keep",
             Messages::Remove => "remove",
         };
-        let path = USER_PATH.fill([&self.user]);
-        let mut response =
-            ask(&api, Method::DELETE, &format!("{path}?messages={fate}"), None).await?;
-        let path = DELETION_PATH.fill([&self.user]);
+        let path = format!("{}?messages={fate}", USER_PATH.fill([&self.user]));
+        let mut deletion: Deletion = api.fetch(Method::DELETE, &path).await?;
         let mut shown = None;
-        loop {
-            let Deletion { done, step, .. } =
-                serde_json::from_slice(&response).context("invalid response from the node")?;
-            if done {
-                break;
-            }
-            if let Some(step) = step.filter(|step| shown.as_ref() != Some(step)) {
+        while !deletion.done {
+            if let Some(step) = deletion.step.filter(|step| shown.as_ref() != Some(step)) {
                 note!("{step} …");
                 shown = Some(step);
             }
             sleep(POLL_INTERVAL).await;
-            response = ask(&api, Method::GET, &path, None).await?;
+            deletion = api.fetch(Method::GET, &DELETION_PATH.fill([&self.user])).await?;
         }
         say!("{} is deleted", name(self.user.as_str()));
         Ok(())
@@ -189,7 +181,7 @@ impl SignOut {
             }
             None => (Method::POST, SIGN_OUT_PATH.fill([&self.user]), "all devices".into()),
         };
-        ask(&self.target.api()?, method, &path, None).await?;
+        self.target.api()?.execute(method, &path).await?;
         say!("{} is signed out on {location}", name(self.user.as_str()));
         Ok(())
     }
@@ -197,7 +189,7 @@ impl SignOut {
 
 impl Named {
     async fn suspension(self, method: Method, result: &str) -> anyhow::Result<()> {
-        ask(&self.target.api()?, method, &SUSPENSION_PATH.fill([&self.user]), None).await?;
+        self.target.api()?.execute(method, &SUSPENSION_PATH.fill([&self.user])).await?;
         say!("{} {result}", name(self.user.as_str()));
         Ok(())
     }
@@ -205,7 +197,7 @@ impl Named {
 
 impl Restore {
     async fn run(self) -> anyhow::Result<()> {
-        ask(&self.target.api()?, Method::PUT, &USER_PATH.fill([&self.user]), None).await?;
+        self.target.api()?.execute(Method::PUT, &USER_PATH.fill([&self.user])).await?;
         say!("{} can be used again", name(self.user.as_str()));
         Ok(())
     }

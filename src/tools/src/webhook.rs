@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
-use bytes::Bytes;
 use clap::{Args, Subcommand};
 use reqwest::Method;
 use roost_api::Deleted;
@@ -13,12 +12,9 @@ use roost_api::webhooks::{
 };
 use roost_cluster::host::unix_ms;
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
-use super::api::Api;
-use super::connect::CALL_TIMEOUT;
 use super::output::{name, pretty_json, say, text};
-use super::target::Target;
+use super::target::{Inquiry, Target};
 
 /// Manage webhooks, which deliver events to your backend
 ///
@@ -62,13 +58,7 @@ enum Action {
         target: Target,
     },
     /// Show the webhooks, with their delivery progress and errors
-    Status {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-        #[command(flatten)]
-        target: Target,
-    },
+    Status(Inquiry),
     /// Rotate a webhook's secret; requests are also signed with the previous one
     Secret {
         /// The webhook's name
@@ -116,21 +106,10 @@ impl Webhook {
             Action::Remove { id, target } => {
                 target.api()?.fetch::<Deleted>(Method::DELETE, &WEBHOOK_PATH.fill([&id])).await?;
             }
-            Action::Status { json, target } => status(&target, json).await?,
+            Action::Status(Inquiry { json, target }) => status(&target, json).await?,
         }
         Ok(())
     }
-}
-
-/// Makes one HTTP request as an administrator, and returns the response.
-pub async fn ask(
-    api: &Api,
-    method: Method,
-    path: &str,
-    body: Option<Value>,
-) -> anyhow::Result<Bytes> {
-    let body = body.map(|body| Bytes::from(body.to_string()));
-    Ok(api.call(0, method, path, body, Instant::now() + CALL_TIMEOUT).await?.body)
 }
 
 /// Shows the webhooks from the leader, or from another node if it does not respond.

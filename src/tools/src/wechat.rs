@@ -9,10 +9,10 @@ use roost_api::wechat::{
 };
 use roost_api::{Removed, escape};
 
-use super::output::{name, note, pretty_json, say, text};
+use super::output::{json_line, name, note, pretty_json, say, text};
 use super::status::failures;
 use super::survey::Answer;
-use super::target::{Target, dashed};
+use super::target::{Inquiry, Target, dashed};
 
 /// Connect WeChat official accounts
 ///
@@ -36,13 +36,7 @@ enum Action {
     /// Create a bridge, or replace its settings; the path for WeChat's callbacks is printed
     Set(Box<Set>),
     /// Show the bridges, with the leader's counts and errors
-    Status {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-        #[command(flatten)]
-        target: Target,
-    },
+    Status(Inquiry),
     /// List the followers who have written or were bound
     Followers {
         #[command(flatten)]
@@ -122,39 +116,8 @@ impl WeChat {
     /// Runs the command.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.action {
-            Action::Set(set) => {
-                let Set {
-                    account,
-                    user,
-                    app_id,
-                    secret,
-                    callback_token: token,
-                    aes_key,
-                    allow_plain,
-                    skip_check,
-                    url,
-                } = *set;
-                let request = NewWeChatAccount {
-                    user,
-                    app_id,
-                    secret,
-                    token,
-                    aes_key,
-                    allow_plain,
-                    url,
-                    skip_check,
-                };
-                let set: WeChatAccountSet = account
-                    .target
-                    .api()?
-                    .submit(Method::PUT, &ACCOUNT_PATH.fill([&account.name]), &request)
-                    .await?;
-                if let Some(why) = &set.unchecked {
-                    note!("the credentials are stored, but could not be checked: {}", text(why));
-                }
-                say!("{}", name(&set.callback));
-            }
-            Action::Status { json, target } => {
+            Action::Set(set) => set.run().await?,
+            Action::Status(Inquiry { json, target }) => {
                 let all = target
                     .at_leader(ACCOUNTS_PATH, |it: &WeChatAccounts| it.leader == Some(it.node))
                     .await?;
@@ -168,11 +131,8 @@ impl WeChat {
             Action::Followers { account, held, json } => account.list(held, json).await?,
             Action::Bind { account, openid, user } => {
                 let path = account.follower(&openid);
-                account
-                    .target
-                    .api()?
-                    .submit::<Follower>(Method::PUT, &path, &Binding { user })
-                    .await?;
+                let api = account.target.api()?;
+                api.submit::<Follower>(Method::PUT, &path, &Binding { user }).await?;
             }
             Action::Unbind { account, openid } => {
                 account.delete(&account.follower(&openid)).await?;
@@ -185,17 +145,32 @@ impl WeChat {
     }
 }
 
+impl Set {
+    async fn run(self) -> anyhow::Result<()> {
+        let Self { account, user, app_id, secret, aes_key, allow_plain, skip_check, url, .. } =
+            self;
+        let token = self.callback_token;
+        let request =
+            NewWeChatAccount { user, app_id, secret, token, aes_key, allow_plain, url, skip_check };
+        let path = ACCOUNT_PATH.fill([&account.name]);
+        let set: WeChatAccountSet =
+            account.target.api()?.submit(Method::PUT, &path, &request).await?;
+        if let Some(why) = &set.unchecked {
+            note!("the credentials are stored, but could not be checked: {}", text(why));
+        }
+        say!("{}", name(&set.callback));
+        Ok(())
+    }
+}
+
 impl Named {
     fn follower(&self, openid: &str) -> String {
         FOLLOWER_PATH.fill([&self.name, &openid])
     }
 
     async fn pause(&self, paused: bool) -> anyhow::Result<()> {
-        self.target
-            .api()?
-            .submit::<Pause>(Method::PUT, &ACCOUNT_PAUSE_PATH.fill([&self.name]), &Pause { paused })
-            .await
-            .map(drop)
+        let path = ACCOUNT_PAUSE_PATH.fill([&self.name]);
+        self.target.api()?.submit::<Pause>(Method::PUT, &path, &Pause { paused }).await.map(drop)
     }
 
     async fn delete(&self, path: &str) -> anyhow::Result<()> {
@@ -205,12 +180,8 @@ impl Named {
     async fn list(&self, held: bool, json: bool) -> anyhow::Result<()> {
         let (api, mut after) = (self.target.api()?, Some(String::new()));
         while let Some(from) = after {
-            let page: Followers = api
-                .fetch(
-                    Method::GET,
-                    &format!("{}?held={held}{from}", FOLLOWERS_PATH.fill([&self.name])),
-                )
-                .await?;
+            let path = format!("{}?held={held}{from}", FOLLOWERS_PATH.fill([&self.name]));
+            let page: Followers = api.fetch(Method::GET, &path).await?;
             for follower in &page.followers {
                 let state = match follower.held {
                     None => format!("{} replies allowed", follower.allowance),
@@ -219,10 +190,7 @@ impl Named {
                     Some(_) => "held: unreachable".to_owned(),
                 };
                 match json {
-                    true => say!(
-                        "{}",
-                        roost_config::quote::escape_json(serde_json::to_string(follower)?)
-                    ),
+                    true => json_line(follower)?,
                     false => say!(
                         "{}  {}  {} waiting  {state}",
                         name(&follower.openid),

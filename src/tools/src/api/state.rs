@@ -29,7 +29,7 @@ struct Download<'a> {
 }
 
 fn is_not_found(why: &anyhow::Error) -> bool {
-    matches!(why.downcast_ref(), Some(ApiError::Refused { code, .. }) if code == "not_found")
+    why.downcast_ref().is_some_and(ApiError::is_not_found)
 }
 
 impl Api {

@@ -5,10 +5,10 @@ use reqwest::Method;
 use roost_api::conversations::{CONVERSATION_PATH, ChangeRequest};
 use roost_protocol::{Allowed, Permission};
 use roost_storage::model::{ConversationId, UserId};
+use serde::de::IgnoredAny;
 
 use crate::output::{name, say};
 use crate::target::Target;
-use crate::webhook::ask;
 
 /// Change a conversation's permissions, slow mode or label
 ///
@@ -70,8 +70,8 @@ impl Set {
             None => change.label = label,
         }
         let id = self.conversation.as_str();
-        let body = Some(serde_json::json!(change));
-        ask(&self.target.api()?, Method::PATCH, &CONVERSATION_PATH.fill([&id]), body).await?;
+        let path = CONVERSATION_PATH.fill([&id]);
+        self.target.api()?.submit::<IgnoredAny>(Method::PATCH, &path, &change).await?;
         say!("{} was changed", name(id));
         Ok(())
     }

@@ -79,10 +79,8 @@ pub(crate) async fn wait_for_convergence(
     access: &Access,
     timeout: Duration,
 ) -> anyhow::Result<ConvergedState> {
-    let apis: Vec<Api> = addresses
-        .iter()
-        .map(|address| Api::new(std::slice::from_ref(address), access))
-        .collect::<Result<_, _>>()?;
+    let apis = addresses.iter().map(|address| Api::of_node(address, access));
+    let apis = apis.collect::<anyhow::Result<Vec<_>>>()?;
     let deadline = Instant::now() + timeout;
     loop {
         let poll_deadline = Instant::now() + Duration::from_secs(5);

@@ -142,7 +142,7 @@ fn omit_quotes(node: &mut Value) {
 
 async fn metrics(target: &Target, answer: &Answer) -> Option<(String, String)> {
     let node = answer.status.as_ref()?.node;
-    let api = Api::new(std::slice::from_ref(&answer.address), &target.access().ok()?).ok()?;
+    let api = Api::of_node(&answer.address, &target.access().ok()?).ok()?;
     let mut text = Vec::new();
     let read = api.each_part(METRICS_PATH, |part| append_response(&mut text, part));
     timeout(METRICS_TIMEOUT, read).await.ok()?.ok()?;

@@ -26,7 +26,7 @@ const SILENT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The verdict on the surveyed nodes, after each has tested whether it can send.
 pub(crate) async fn find(target: &Target, answers: &[Answer]) -> Verdict {
     let ask = async |answer: &Answer| {
-        let api = Api::new(std::slice::from_ref(&answer.address), &target.access().ok()?).ok()?;
+        let api = Api::of_node(&answer.address, &target.access().ok()?).ok()?;
         let deadline =
             Instant::now() + if answer.status.is_some() { TIMEOUT } else { SILENT_TIMEOUT };
         api.ask::<Verdict>(0, Method::GET, VERDICT_PATH, None, deadline).await.ok()

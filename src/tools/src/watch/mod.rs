@@ -125,7 +125,7 @@ async fn fetch_sample(answers: &[Answer], access: &Access) -> anyhow::Result<Vec
         if answer.status.is_none() {
             return Ok(Sample::default());
         }
-        let api = Api::new(std::slice::from_ref(&answer.address), access)?;
+        let api = Api::of_node(&answer.address, access)?;
         let output = api.call(0, Method::GET, METRICS_PATH, None, Instant::now() + TIMEOUT).await;
         // A node that is too busy to respond has an empty sample.
         Ok(output.map_or_else(|_| Sample::default(), |output| Sample::read(&output.body)))
