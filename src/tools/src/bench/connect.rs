@@ -6,18 +6,17 @@ use std::time::{Duration, Instant};
 use futures_util::stream::{self, StreamExt as _};
 use roost_client::protocol::limits::DEFAULT_WINDOW;
 use roost_client::{ClientError, Connection, Pushes};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::sleep;
 
-use super::costs::ResourceSample;
 use super::progress::Progress;
-use super::report::{extend, latency_line, print_failures};
+use super::report::Outcome;
 use super::session::{Nodes, SessionSpec};
 use super::stage::PhaseContext;
-use super::tally::{Counters, LatencySummary, Tally};
+use super::tally::{Counters, Tally};
 use super::usage::{Usage, format_optional, growth_per_operation, mib, round_to_tenth};
 use super::window::Window;
-use crate::output::{number, say};
+use crate::output::number;
 
 /// Settling time before memory is measured.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
@@ -26,23 +25,11 @@ const ATTEMPTS: usize = 5;
 /// Delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-pub(crate) struct ConnectResults {
-    tally: Tally,
-    latency: LatencySummary,
-    connects_per_s: f64,
-    opened: usize,
-    /// Connections still open at the end.
-    alive: usize,
-    bytes_per_connection: Option<f64>,
-    usage: Usage,
-    after: ResourceSample,
-}
-
 /// Opens `count` connections, then measures them while idle.
 ///
 /// # Errors
 /// None of its own; failures are counted.
-pub(crate) async fn measure(stage: &PhaseContext, count: usize) -> anyhow::Result<ConnectResults> {
+pub(crate) async fn measure(stage: &PhaseContext, count: usize) -> anyhow::Result<Outcome> {
     let counters = Arc::new(Counters::default());
     let _progress = Progress::start("connecting", counters.clone());
     let before = stage.meter.read().await;
@@ -65,18 +52,31 @@ pub(crate) async fn measure(stage: &PhaseContext, count: usize) -> anyhow::Resul
     let window = Window::from_now(Duration::ZERO, stage.seconds);
     let (first, last) = window.costs(&stage.meter).await;
     let alive = open.iter().filter(|(connection, _)| connection.close_reason().is_none()).count();
-    Ok(ConnectResults {
-        latency: tally.latencies.summary(),
-        connects_per_s: round_to_tenth(open.len() as f64 / seconds),
-        opened: open.len(),
-        alive,
-        bytes_per_connection: growth_per_operation(&before, &settled, open.len() as u64, |node| {
-            node.resident
-        }),
-        usage: Usage::new(&first, &last, window.seconds(), 1),
-        after: last,
-        tally,
-    })
+    let opened = open.len() as u64;
+    let rate = round_to_tenth(opened as f64 / seconds);
+    let latency = tally.latencies.summary();
+    let bytes_each = growth_per_operation(&before, &settled, opened, |node| node.resident);
+
+    let mut outcome = Outcome::default();
+    outcome.add_figures(json!({
+        "connects_per_s": rate,
+        "lat": latency,
+        "opened": opened,
+        "alive": alive,
+        "rss_bytes_each": bytes_each,
+        "rss_mb": mib(&last, |node| node.resident),
+    }));
+    let [opened, rate, alive] = [opened, rate as u64, alive as u64].map(number);
+    outcome.add_line(format!(
+        "connect: {opened} connections, {rate} a second; {alive} open at the end"
+    ));
+    outcome.add_line(format!("  connected after {latency}"));
+    outcome.add_failures(&tally);
+    outcome.add_line("  then, while idle:");
+    Usage::new(&first, &last, window.seconds(), 1).report(&stage.meter, &last, &mut outcome);
+    let bytes_each = format_optional(bytes_each);
+    outcome.add_line(format!("  per connection: {bytes_each} bytes of a node's memory"));
+    Ok(outcome)
 }
 
 /// Opens one connection, with retries. Also returns the time since the first attempt.
@@ -104,40 +104,5 @@ async fn open(
                 return Err(error);
             }
         }
-    }
-}
-
-impl ConnectResults {
-    pub(crate) fn json(&self) -> Value {
-        let mut line = json!({
-            "connects_per_s": self.connects_per_s,
-            "lat": self.latency,
-            "opened": self.opened,
-            "alive": self.alive,
-            "rss_bytes_each": self.bytes_per_connection,
-            "rss_mb": mib(&self.after, |node| node.resident),
-            "errors": self.tally.errors.total(),
-            "errors_by_code": self.tally.errors,
-            "first_error": self.tally.first_error,
-        });
-        extend(&mut line, self.usage.json());
-        line
-    }
-
-    pub(crate) fn print(&self, addresses: &[String]) {
-        say!(
-            "connect: {} connections, {} a second; {} open at the end",
-            number(self.opened as u64),
-            number(self.connects_per_s as u64),
-            number(self.alive as u64)
-        );
-        say!("  connected after {}", latency_line(&self.latency));
-        print_failures(&self.tally);
-        say!("  then, while idle:");
-        self.usage.print(addresses, &self.after);
-        say!(
-            "  per connection: {} bytes of a node's memory",
-            format_optional(self.bytes_per_connection)
-        );
     }
 }

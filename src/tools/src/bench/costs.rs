@@ -65,9 +65,14 @@ pub(crate) struct Meter {
 impl Meter {
     /// Creates a meter for these `host:port` addresses.
     pub(crate) fn new(addresses: &[String], access: &Access) -> anyhow::Result<Self> {
-        let apis = addresses.iter().map(|address| Api::new(std::slice::from_ref(address), access));
+        let apis = addresses.iter().map(|address| Api::of_node(address, access));
         let all_local = addresses.iter().all(|address| is_loopback(address));
         Ok(Self { apis: apis.collect::<Result<_, _>>()?, all_local })
+    }
+
+    /// The nodes' addresses, in the order of the samples.
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = &String> {
+        self.apis.iter().flat_map(Api::addresses)
     }
 
     /// Waits, with a timeout, until the nodes together use under a third of a CPU, so that leftover setup work is not

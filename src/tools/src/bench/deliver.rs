@@ -12,35 +12,28 @@ use roost_client::protocol::{
     format_compact,
 };
 use roost_client::{Calls as _, ClientError, Connection, Pushes};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::SETTLE_TIMEOUT;
 use super::costs::ResourceSample;
 use super::delivery::{self, Device, Inbox, Plan, Results};
 use super::prepare::{create_conversation, group_of};
-use super::report::{extend, latency_line};
+use super::report::{Outcome, whole};
 use super::session::{Session, SessionSpec};
 use super::stage::PhaseContext;
 use super::usage::{Usage, format_optional};
 use super::workload::user_name;
-use crate::output::{number, say};
 
 const DEVICE: &str = "bench-deliver";
 /// Connections opened at once.
 const CONCURRENT_CONNECTS: usize = 64;
 
-/// The outcome of each plan.
-pub(crate) struct DeliverResults(Vec<(Plan, Results<ResourceSample>, Usage)>);
-
 /// Runs the plans, one after the other.
 ///
 /// # Errors
 /// A request failed, or a message did not arrive once and in order.
-pub(crate) async fn measure(
-    stage: &PhaseContext,
-    plans: Vec<Plan>,
-) -> anyhow::Result<DeliverResults> {
-    let mut outcomes = Vec::new();
+pub(crate) async fn measure(stage: &PhaseContext, plans: Vec<Plan>) -> anyhow::Result<Outcome> {
+    let mut outcome = Outcome::default();
     for mut plan in plans {
         (plan.warmup, plan.measured) = (stage.warmup, stage.seconds);
         if let Some(rate) = stage.rate {
@@ -53,11 +46,46 @@ pub(crate) async fn measure(
         let devices = stream::iter(opening).buffered(CONCURRENT_CONNECTS).try_collect().await?;
         stage.meter.wait_until_idle(SETTLE_TIMEOUT).await;
         let results = delivery::run(&plan, devices, async || stage.meter.read().await).await?;
-        let (first, last) = &results.probes;
-        let usage = Usage::new(first, last, results.seconds, results.deliveries);
-        outcomes.push((plan, results, usage));
+        let shape = shape_outcome(stage, &plan, &results);
+        let name = if plan.group.is_some() { "groups" } else { "direct" };
+        outcome.add_figures(json!({ name: shape.figures }));
+        if !outcome.lines.is_empty() {
+            outcome.add_line("");
+        }
+        outcome.lines.extend(shape.lines);
     }
-    Ok(DeliverResults(outcomes))
+    Ok(outcome)
+}
+
+/// What one plan found.
+fn shape_outcome(stage: &PhaseContext, plan: &Plan, results: &Results<ResourceSample>) -> Outcome {
+    let (first, last) = &results.probes;
+    let usage = Usage::new(first, last, results.seconds, results.deliveries);
+    let mut outcome = Outcome::default();
+    outcome.add_figures(results.figures.clone());
+    outcome.add_figures(json!({ "server_cpu_us_per_delivery": usage.node_us_per_request }));
+
+    let figure = |name: &str| results.figures[name].as_f64().unwrap_or_default();
+    let [rate, online, senders, acks, deliveries, messages] =
+        ["deliveries_per_s", "online", "senders", "acks_per_s", "all_deliveries", "all_sends"]
+            .map(|name| whole(figure(name)));
+    let shape = plan.group.map_or("direct chats".to_owned(), |size| format!("groups of {size}"));
+    let items = figure("items_per_frame");
+    let delay = humantime::format_duration(plan.ack_delay);
+    outcome.lines.extend([
+        format!("deliver: {rate} deliveries/s in {shape}, with {online} users online and {senders} sending"),
+        format!("  arrived after {}", results.latency),
+        format!("  {items:.2} items per frame; {acks} acknowledgements/s, delayed by up to {delay}"),
+        format!("  all {deliveries} deliveries of {messages} messages arrived once and in order"),
+    ]);
+    let rejected = figure("overloaded");
+    if rejected > 0.0 {
+        outcome.add_line(format!("  {rejected} requests were rejected as overloaded, and retried"));
+    }
+    usage.report(&stage.meter, last, &mut outcome);
+    let cpu = format_optional(usage.node_us_per_request);
+    outcome.add_line(format!("  per delivery, all nodes together: {cpu} µs of CPU time"));
+    outcome
 }
 
 /// Creates the plan's groups, or finds those of an earlier run.
@@ -173,62 +201,5 @@ impl Device for OnlineDevice {
             },
         }
         Ok(())
-    }
-}
-
-impl DeliverResults {
-    /// The figures for `--json`, under `direct` and `groups`.
-    pub(crate) fn json(&self) -> Value {
-        let mut shapes = json!({});
-        for (plan, results, usage) in &self.0 {
-            let mut figures = results.figures.clone();
-            figures["server_cpu_us_per_delivery"] = json!(usage.node_us_per_request);
-            extend(&mut figures, usage.json());
-            shapes[if plan.group.is_some() { "groups" } else { "direct" }] = figures;
-        }
-        shapes
-    }
-
-    /// Prints the figures as text.
-    pub(crate) fn print(&self, addresses: &[String]) {
-        for (index, (plan, results, usage)) in self.0.iter().enumerate() {
-            if index > 0 {
-                say!("");
-            }
-            let figure = |name: &str| results.figures[name].as_f64().unwrap_or_default();
-            let shape = match plan.group {
-                Some(size) => format!("groups of {size}"),
-                None => "direct chats".to_owned(),
-            };
-            say!(
-                "deliver: {} deliveries/s in {shape}, with {} users online and {} sending",
-                number(figure("deliveries_per_s") as u64),
-                number(plan.users as u64),
-                number(plan.all_senders() as u64)
-            );
-            say!("  arrived after {}", latency_line(&results.latency));
-            say!(
-                "  {:.2} items per frame; {} acknowledgements/s, delayed by up to {}",
-                figure("items_per_frame"),
-                number(figure("acks_per_s") as u64),
-                humantime::format_duration(plan.ack_delay)
-            );
-            say!(
-                "  all {} deliveries of {} messages arrived once and in order",
-                number(figure("all_deliveries") as u64),
-                number(results.messages)
-            );
-            if figure("overloaded") > 0.0 {
-                say!(
-                    "  {} requests were rejected as overloaded, and retried",
-                    figure("overloaded")
-                );
-            }
-            usage.print(addresses, &results.probes.1);
-            say!(
-                "  per delivery, all nodes together: {} µs of CPU time",
-                format_optional(usage.node_us_per_request)
-            );
-        }
     }
 }

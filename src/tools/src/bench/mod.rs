@@ -13,6 +13,7 @@ use clap::{Args, ValueEnum};
 use roost_client::protocol::limits::MAX_BODY_BYTES;
 use roost_client::{Endpoint, Transport};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use serde_json::{Value, json};
 
 use super::output::say;
 use super::target::{Link, Target};
@@ -40,7 +41,7 @@ mod report;
 use back_end::Backend;
 use costs::Meter;
 use delivery::Plan;
-use report::{Outcome, RunConfig};
+use report::Outcome;
 use session::{CALL_TIMEOUT, Nodes, Session};
 use stage::PhaseContext;
 use workload::{Group, Workload};
@@ -204,8 +205,7 @@ fn ack_delay(text: &str) -> Result<Duration, String> {
 impl Bench {
     /// Sets up the workload, runs the phases and prints the report.
     pub async fn run(self) -> anyhow::Result<()> {
-        let connections =
-            self.connections.unwrap_or(self.concurrency.min(DEFAULT_SEND_CONNECTIONS));
+        let connections = self.send_connections();
         self.check(connections)?;
         let addresses = self.target.addresses()?;
         let nodes = Arc::new(self.nodes(&addresses).await?);
@@ -219,12 +219,11 @@ impl Bench {
             self.skew,
         );
         let meter = Meter::new(&addresses, &self.target.access()?)?;
-        let mut sessions = None;
+        let mut sessions = Vec::new();
         if self.phase.contains(&Phase::Send) {
-            let open = prepare::open_sessions(&nodes, connections, "bench").await?;
-            prepare::create_conversations(&mut plan, &open).await?;
+            sessions = prepare::open_sessions(&nodes, connections, "bench").await?;
+            prepare::create_conversations(&mut plan, &sessions).await?;
             meter.wait_until_idle(SETTLE_TIMEOUT).await;
-            sessions = Some(open);
         }
         let stage = PhaseContext {
             nodes,
@@ -236,21 +235,24 @@ impl Bench {
             warmup: Duration::from_secs_f64(self.warmup),
             seconds: Duration::from_secs_f64(self.seconds),
         };
-        let setting = self.setting(connections, addresses);
         if !self.json {
-            report::print_config(&setting);
+            self.print_setup(addresses.len());
         }
-        let mut outcomes = Vec::new();
-        for phase in &self.phase {
-            let sessions = sessions.as_deref().unwrap_or_default();
-            let outcome = self.measure(*phase, &stage, sessions).await?;
+        let mut report = Outcome::default();
+        for &phase in &self.phase {
+            let outcome = self.measure(phase, &stage, &sessions).await?;
             if !self.json {
-                report::print(&setting, &outcome);
+                say!("");
+                outcome.lines.iter().for_each(|line| say!("{line}"));
             }
-            outcomes.push(outcome);
+            report.add_figures(match phase.to_possible_value() {
+                Some(name) if phase != Phase::Send => json!({ name.get_name(): outcome.figures }),
+                _ => outcome.figures.into(),
+            });
         }
         if self.json {
-            say!("{}", report::line(&setting, &outcomes));
+            report.add_figures(self.setup_figures(&addresses));
+            say!("{}", Value::Object(report.figures));
         }
         Ok(())
     }
@@ -261,20 +263,18 @@ impl Bench {
         stage: &PhaseContext,
         sessions: &[Arc<Session>],
     ) -> anyhow::Result<Outcome> {
-        Ok(match phase {
-            Phase::Send => Outcome::Send(send::measure(stage, sessions.to_vec()).await?),
-            Phase::Push => Outcome::Push(push::measure(stage).await?),
-            Phase::Pull => Outcome::Pull(pull::measure(stage, self.readers).await?),
+        match phase {
+            Phase::Send => send::measure(stage, sessions.to_vec()).await,
+            Phase::Push => push::measure(stage).await,
+            Phase::Pull => pull::measure(stage, self.readers).await,
             Phase::Search => {
-                let backend = Backend::new(self.target.admin_token()?, CALL_TIMEOUT)?;
-                Outcome::Search(search::measure(stage, backend, self.messages, self.readers).await?)
+                search::measure(stage, self.backend()?, self.messages, self.readers).await
             }
             Phase::Connect => {
-                let count = self.connections.unwrap_or(DEFAULT_IDLE_CONNECTIONS);
-                Outcome::Connect(connect::measure(stage, count).await?)
+                connect::measure(stage, self.connections.unwrap_or(DEFAULT_IDLE_CONNECTIONS)).await
             }
-            Phase::Deliver => Outcome::Deliver(deliver::measure(stage, self.plans()?).await?),
-        })
+            Phase::Deliver => deliver::measure(stage, self.plans()?).await,
+        }
     }
 
     /// The plans of the `deliver` phase.
@@ -334,12 +334,8 @@ impl Bench {
 
     async fn nodes(&self, addresses: &[String]) -> anyhow::Result<Nodes> {
         let mut endpoints = Vec::new();
-        for position in self
-            .nodes
-            .iter()
-            .copied()
-            .chain((1..=addresses.len()).take_while(|_| self.nodes.is_empty()))
-        {
+        let all = Vec::from_iter(1..=addresses.len());
+        for position in if self.nodes.is_empty() { &all } else { &self.nodes } {
             let Some(address) = position.checked_sub(1).and_then(|index| addresses.get(index))
             else {
                 bail!("--nodes {position}: there are {} nodes", addresses.len());
@@ -349,32 +345,18 @@ impl Bench {
         let transport =
             if self.link.websocket { Transport::WebSocketMessagePack } else { Transport::Quic };
         let trust = self.target.trust_for(&self.link)?;
-        let backend = match self.http {
-            true => Some(Backend::new(self.target.admin_token()?, CALL_TIMEOUT)?),
-            false => None,
-        };
+        let backend = self.http.then(|| self.backend()).transpose()?;
         Nodes::new(endpoints, trust, transport, self.target.minter()?, backend).await
     }
 
-    fn setting(&self, connections: usize, addresses: Vec<String>) -> RunConfig {
-        RunConfig {
-            label: self.label.clone(),
-            group: self.group,
-            concurrency: self.concurrency,
-            rate: self.rate,
-            burst: self.burst,
-            skew: self.skew,
-            users: self.users,
-            body: self.body,
-            seconds: self.seconds,
-            connections,
-            transport: match (self.http, self.link.websocket) {
-                (true, _) => "http",
-                (false, true) => "websocket",
-                (false, false) => "quic",
-            },
-            addresses,
-        }
+    /// The client of the HTTP API, as an application's backend uses it.
+    fn backend(&self) -> anyhow::Result<Backend> {
+        Backend::new(self.target.admin_token()?, CALL_TIMEOUT)
+    }
+
+    /// How many connections the `send` phase uses.
+    fn send_connections(&self) -> usize {
+        self.connections.unwrap_or(self.concurrency.min(DEFAULT_SEND_CONNECTIONS))
     }
 }
 

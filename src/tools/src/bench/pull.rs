@@ -13,20 +13,19 @@ use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use roost_client::ClientError;
 use roost_client::protocol::{ItemContent, Pull, Request, Response, SendMessage, Target, build};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::task::JoinSet;
 
-use super::costs::ResourceSample;
 use super::prepare::{CREATE_TIMEOUT, create_conversation, group_of, open_sessions};
 use super::progress::Progress;
-use super::report::{extend, latency_line, print_failures};
+use super::report::{Outcome, whole};
 use super::session::Session;
 use super::stage::PhaseContext;
-use super::tally::{Counters, LatencySummary, Tally};
-use super::usage::{Usage, format_optional, round_to_tenth};
+use super::tally::{Counters, Tally};
+use super::usage::{Usage, format_optional};
 use super::window::Window;
 use super::workload::Workload;
-use crate::output::{number, say};
+use crate::output::number;
 
 /// Users whose queues are read.
 const USERS: usize = 200;
@@ -45,23 +44,11 @@ struct Queue {
     tail: u64,
 }
 
-pub(crate) struct PullResults {
-    tally: Tally,
-    latency: LatencySummary,
-    pulls_per_s: f64,
-    messages_per_s: f64,
-    /// Pulls that returned fewer messages than expected.
-    short_pulls: u64,
-    readers: usize,
-    usage: Usage,
-    after: ResourceSample,
-}
-
 /// Runs the phase.
 ///
 /// # Errors
 /// The queues cannot be filled, or a task has panicked; what is refused meanwhile is counted.
-pub(crate) async fn measure(stage: &PhaseContext, readers: usize) -> anyhow::Result<PullResults> {
+pub(crate) async fn measure(stage: &PhaseContext, readers: usize) -> anyhow::Result<Outcome> {
     let users = USERS.min(stage.plan.users / GROUP_SIZE * GROUP_SIZE);
     let sessions = open_sessions(&stage.nodes, users, "bench-pull").await?;
     fill(&stage.plan, &sessions).await?;
@@ -80,17 +67,34 @@ pub(crate) async fn measure(stage: &PhaseContext, readers: usize) -> anyhow::Res
         tally.add(one);
         short_pulls += missing;
     }
-    let seconds = window.seconds();
-    Ok(PullResults {
-        latency: tally.latencies.summary(),
-        pulls_per_s: round_to_tenth(tally.completed as f64 / seconds),
-        messages_per_s: round_to_tenth(tally.references as f64 / seconds),
-        short_pulls,
-        readers,
-        usage: Usage::new(&first, &last, seconds, tally.completed),
-        after: last,
-        tally,
-    })
+    let latency = tally.latencies.summary();
+    let rates = [tally.completed, tally.references].map(|count| window.rate(count));
+    let usage = Usage::new(&first, &last, window.seconds(), tally.completed);
+
+    let mut outcome = Outcome::default();
+    outcome.add_figures(json!({
+        "pulls_per_s": rates[0],
+        "msgs_per_s": rates[1],
+        "lat": latency,
+        "n": ITEMS,
+        "concurrency": readers,
+        "short": short_pulls,
+        "server_cpu_us_per_pull": usage.node_us_per_request,
+    }));
+    let [pulls, messages] = rates.map(whole);
+    outcome.add_line(format!(
+        "pull: {pulls} pulls/s of {ITEMS} items, {messages} messages/s, {readers} readers"
+    ));
+    outcome.add_line(format!("  answered after {latency}"));
+    if short_pulls > 0 {
+        let count = number(short_pulls);
+        outcome.add_line(format!("  {count} returned fewer messages than the queue holds"));
+    }
+    outcome.add_failures(&tally);
+    usage.report(&stage.meter, &last, &mut outcome);
+    let cpu = format_optional(usage.node_us_per_request);
+    outcome.add_line(format!("  per pull, all nodes together: {cpu} µs of CPU time"));
+    Ok(outcome)
 }
 
 /// Adds [`ITEMS`] messages to each user's queue.
@@ -174,42 +178,4 @@ async fn pull_loop(
 fn messages(answer: &Response) -> usize {
     let Response::QueuePage(page) = answer else { return 0 };
     page.items.iter().filter(|item| matches!(item.content, ItemContent::Message { .. })).count()
-}
-
-impl PullResults {
-    pub(crate) fn json(&self) -> Value {
-        let mut line = json!({
-            "pulls_per_s": self.pulls_per_s,
-            "msgs_per_s": self.messages_per_s,
-            "lat": self.latency,
-            "n": ITEMS,
-            "concurrency": self.readers,
-            "short": self.short_pulls,
-            "errors": self.tally.errors.total(),
-            "errors_by_code": self.tally.errors,
-            "first_error": self.tally.first_error,
-            "server_cpu_us_per_pull": self.usage.node_us_per_request,
-        });
-        extend(&mut line, self.usage.json());
-        line
-    }
-
-    pub(crate) fn print(&self, addresses: &[String]) {
-        say!(
-            "pull: {} pulls/s of {ITEMS} items, {} messages/s, {} readers",
-            number(self.pulls_per_s as u64),
-            number(self.messages_per_s as u64),
-            self.readers
-        );
-        say!("  answered after {}", latency_line(&self.latency));
-        if self.short_pulls > 0 {
-            say!("  {} returned fewer messages than the queue holds", number(self.short_pulls));
-        }
-        print_failures(&self.tally);
-        self.usage.print(addresses, &self.after);
-        say!(
-            "  per pull, all nodes together: {} µs of CPU time",
-            format_optional(self.usage.node_us_per_request)
-        );
-    }
 }

@@ -15,22 +15,21 @@ use roost_client::protocol::{
     Ack, Body, CompactString, ItemContent, Push, Request, Response, SendMessage, Target, build,
 };
 use roost_client::{ClientError, Pushes};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout};
 
-use super::costs::ResourceSample;
 use super::prepare::CREATE_TIMEOUT;
 use super::progress::Progress;
-use super::report::{extend, latency_line, print_failures};
+use super::report::Outcome;
 use super::session::{Session, SessionSpec};
 use super::stage::PhaseContext;
-use super::tally::{Counters, Latencies, LatencySummary, Tally};
-use super::usage::{Usage, round_to_tenth};
+use super::tally::{Counters, Latencies, Tally};
+use super::usage::Usage;
 use super::window::Window;
 use super::workload::{Workload, user_name};
-use crate::output::{number, say};
+use crate::output::number;
 
 /// Pairs opened at once.
 const CONCURRENT_CONNECTS: usize = 32;
@@ -48,7 +47,7 @@ struct Arrival {
 /// A sender, and its receiver's arrivals.
 struct Pair {
     index: usize,
-    sender: Arc<Session>,
+    sender: Session,
     conversation: CompactString,
     arrivals: mpsc::Receiver<Arrival>,
     plan: Arc<Workload>,
@@ -66,23 +65,11 @@ struct PairStats {
     before_ack: u64,
 }
 
-pub(crate) struct PushResults {
-    tally: Tally,
-    acknowledged: LatencySummary,
-    end_to_end: LatencySummary,
-    after_ack: LatencySummary,
-    before_ack: u64,
-    pushes_per_s: f64,
-    pairs: usize,
-    usage: Usage,
-    after: ResourceSample,
-}
-
 /// Runs the phase.
 ///
 /// # Errors
 /// The pairs cannot be made, or a task has panicked; what fails meanwhile is counted.
-pub(crate) async fn measure(stage: &PhaseContext) -> anyhow::Result<PushResults> {
+pub(crate) async fn measure(stage: &PhaseContext) -> anyhow::Result<Outcome> {
     let pairs = stage.concurrency.min(stage.plan.users / 2);
     if pairs == 0 {
         bail!("--users {}: the push phase needs at least two", stage.plan.users);
@@ -102,18 +89,10 @@ pub(crate) async fn measure(stage: &PhaseContext) -> anyhow::Result<PushResults>
     while let Some(ended) = tasks.join_next().await {
         sum.add(ended.context("a pair has stopped")?);
     }
-    let seconds = window.seconds();
-    Ok(PushResults {
-        acknowledged: sum.tally.latencies.summary(),
-        end_to_end: sum.end_to_end.summary(),
-        after_ack: sum.after_ack.summary(),
-        before_ack: sum.before_ack,
-        pushes_per_s: round_to_tenth(sum.tally.completed as f64 / seconds),
-        pairs,
-        usage: Usage::new(&first, &last, seconds, sum.tally.completed),
-        after: last,
-        tally: sum.tally,
-    })
+    let mut outcome = sum.outcome(pairs, window);
+    let usage = Usage::new(&first, &last, window.seconds(), sum.tally.completed);
+    usage.report(&stage.meter, &last, &mut outcome);
+    Ok(outcome)
 }
 
 impl PairStats {
@@ -122,6 +101,33 @@ impl PairStats {
         self.end_to_end.add(&other.end_to_end);
         self.after_ack.add(&other.after_ack);
         self.before_ack += other.before_ack;
+    }
+
+    fn outcome(&self, pairs: usize, window: Window) -> Outcome {
+        let rate = window.rate(self.tally.completed);
+        let [acknowledged, end_to_end, after_ack] =
+            [&self.tally.latencies, &self.end_to_end, &self.after_ack].map(Latencies::summary);
+        let mut outcome = Outcome::default();
+        outcome.add_figures(json!({
+            "pushes_per_s": rate,
+            "ack_to_push": after_ack,
+            "send_to_push": end_to_end,
+            "lat": acknowledged,
+            "before_ack": self.before_ack,
+            "pairs": pairs,
+        }));
+        let [rate, early, all] = [rate as u64, self.before_ack, end_to_end.count].map(number);
+        outcome.lines.extend([
+            format!(
+                "push: {rate} pushes/s to {pairs} sessions, each at another node than its sender"
+            ),
+            format!("  acknowledged after   {acknowledged}"),
+            format!("  pushed after sending {end_to_end}"),
+            format!("  pushed after the ack {after_ack}"),
+            format!("  {early} of {all} came before the sender's acknowledgement"),
+        ]);
+        outcome.add_failures(&self.tally);
+        outcome
     }
 }
 
@@ -147,13 +153,8 @@ impl Pair {
         let (receiver, pushes) = Session::open(&stage.nodes, spec).await?;
         let (arrivals_tx, arrivals) = mpsc::channel(16);
         tokio::spawn(receive(receiver, pushes, arrivals_tx));
-        Ok(Self {
-            index,
-            sender: Arc::new(sender),
-            conversation: sent.conversation,
-            arrivals,
-            plan: stage.plan.clone(),
-        })
+        let plan = stage.plan.clone();
+        Ok(Self { index, sender, conversation: sent.conversation, arrivals, plan })
     }
 
     async fn send_loop(
@@ -250,41 +251,5 @@ async fn receive(session: Session, mut pushes: Pushes, arrivals: mpsc::Sender<Ar
                 drop(session.ask(&Request::Ack(build!(Ack { seq: newest }))).await);
             });
         }
-    }
-}
-
-impl PushResults {
-    pub(crate) fn json(&self) -> Value {
-        let mut line = json!({
-            "pushes_per_s": self.pushes_per_s,
-            "ack_to_push": self.after_ack,
-            "send_to_push": self.end_to_end,
-            "lat": self.acknowledged,
-            "before_ack": self.before_ack,
-            "pairs": self.pairs,
-            "errors": self.tally.errors.total(),
-            "errors_by_code": self.tally.errors,
-            "first_error": self.tally.first_error,
-        });
-        extend(&mut line, self.usage.json());
-        line
-    }
-
-    pub(crate) fn print(&self, addresses: &[String]) {
-        say!(
-            "push: {} pushes/s to {} sessions, each at another node than its sender",
-            number(self.pushes_per_s as u64),
-            self.pairs
-        );
-        say!("  acknowledged after   {}", latency_line(&self.acknowledged));
-        say!("  pushed after sending {}", latency_line(&self.end_to_end));
-        say!("  pushed after the ack {}", latency_line(&self.after_ack));
-        say!(
-            "  {} of {} came before the sender's acknowledgement",
-            number(self.before_ack),
-            number(self.end_to_end.count)
-        );
-        print_failures(&self.tally);
-        self.usage.print(addresses, &self.after);
     }
 }

@@ -4,139 +4,101 @@
 //! top level; other phases are nested under their names.
 
 use roost_cluster::host::unix_ms;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
-use super::connect::ConnectResults;
-use super::deliver::DeliverResults;
-use super::pull::PullResults;
-use super::push::PushResults;
-use super::search::SearchResults;
-use super::send::Sent;
-use super::tally::{LatencySummary, Tally};
-use super::workload::Group;
+use super::Bench;
+use super::tally::Tally;
 use crate::output::{number, say};
 
-/// How a run was set up.
-#[derive(Debug)]
-pub(crate) struct RunConfig {
-    pub(crate) label: String,
-    pub(crate) group: Group,
-    pub(crate) concurrency: usize,
-    pub(crate) rate: Option<f64>,
-    pub(crate) burst: usize,
-    pub(crate) skew: f64,
-    pub(crate) users: usize,
-    pub(crate) body: usize,
-    pub(crate) seconds: f64,
-    pub(crate) connections: usize,
-    pub(crate) transport: &'static str,
-    pub(crate) addresses: Vec<String>,
+/// What one phase found, in both forms.
+#[derive(Default)]
+pub(super) struct Outcome {
+    pub(super) figures: Map<String, Value>,
+    pub(super) lines: Vec<String>,
 }
 
-/// The outcome of one phase.
-pub(crate) enum Outcome {
-    Send(Sent),
-    Push(PushResults),
-    Pull(PullResults),
-    Connect(ConnectResults),
-    Deliver(DeliverResults),
-    Search(SearchResults),
-}
-
-/// The JSON report.
-pub(crate) fn line(setting: &RunConfig, outcomes: &[Outcome]) -> Value {
-    let mut line = json!({
-        "backend": "roost",
-        "label": setting.label,
-        "group": setting.group.to_string(),
-        "c": setting.concurrency,
-        "rate": setting.rate,
-        "burst": setting.burst,
-        "skew": setting.skew,
-        "users": setting.users,
-        "body": setting.body,
-        "secs": setting.seconds,
-        "conns": setting.connections,
-        "transport": setting.transport,
-        "addresses": setting.addresses,
-        "at": unix_ms() / 1_000,
-    });
-    for outcome in outcomes {
-        let figures = match outcome {
-            Outcome::Send(sent) => sent.json(),
-            Outcome::Push(pushed) => json!({ "push": pushed.json() }),
-            Outcome::Pull(pulled) => json!({ "pull": pulled.json() }),
-            Outcome::Search(searched) => json!({ "search": searched.json() }),
-            Outcome::Connect(connected) => json!({ "connect": connected.json() }),
-            Outcome::Deliver(delivered) => json!({ "deliver": delivered.json() }),
-        };
-        extend(&mut line, figures);
-    }
-    line
-}
-
-/// Adds one object's fields to another's.
-pub(crate) fn extend(line: &mut Value, more: Value) {
-    if let (Value::Object(line), Value::Object(more)) = (line, more) {
-        line.extend(more);
-    }
-}
-
-/// Prints the run's setup.
-pub(crate) fn print_config(setting: &RunConfig) {
-    let load = match setting.rate {
-        Some(rate) if setting.burst > 1 => {
-            format!("{} a second, {} at a time", number(rate as u64), number(setting.burst as u64))
+impl Outcome {
+    /// Adds the fields of a JSON object.
+    pub(super) fn add_figures(&mut self, figures: Value) {
+        if let Value::Object(figures) = figures {
+            self.figures.extend(figures);
         }
-        Some(rate) => format!("{} a second", number(rate as u64)),
-        None => format!("{} in flight", setting.concurrency),
-    };
-    let skew = match setting.skew {
-        0.0 => String::new(),
-        skew => format!(" with a skew of {skew}"),
-    };
-    say!(
-        "{} users{skew}, group {}, {} bytes, {load}, {} connections ({}), {} nodes, {} s",
-        number(setting.users as u64),
-        setting.group,
-        setting.body,
-        setting.connections,
-        setting.transport,
-        setting.addresses.len(),
-        setting.seconds
-    );
-}
+    }
 
-/// Prints one phase.
-pub(crate) fn print(setting: &RunConfig, outcome: &Outcome) {
-    say!("");
-    match outcome {
-        Outcome::Send(sent) => sent.print(&setting.addresses),
-        Outcome::Push(pushed) => pushed.print(&setting.addresses),
-        Outcome::Pull(pulled) => pulled.print(&setting.addresses),
-        Outcome::Search(searched) => searched.print(&setting.addresses),
-        Outcome::Connect(connected) => connected.print(&setting.addresses),
-        Outcome::Deliver(delivered) => delivered.print(&setting.addresses),
+    /// Adds a line of text.
+    pub(super) fn add_line(&mut self, line: impl Into<String>) {
+        self.lines.push(line.into());
+    }
+
+    /// Adds the requests that failed.
+    pub(super) fn add_failures(&mut self, tally: &Tally) {
+        self.add_figures(json!({
+            "errors": tally.errors.total(),
+            "errors_by_code": tally.errors,
+            "first_error": tally.first_error,
+        }));
+        if tally.errors.total() > 0 {
+            self.add_line(format!("  failed: {}", tally.errors.describe()));
+        }
+        if let Some(error) = &tally.first_error {
+            self.add_line(format!("  first error: {error}"));
+        }
     }
 }
 
-/// Formats a latency distribution.
-pub(crate) fn latency_line(latency: &LatencySummary) -> String {
-    let ms = |us: u64| us as f64 / 1_000.0;
-    format!(
-        "p50 {:.2} ms, p99 {:.2} ms, p99.9 {:.2} ms, max {:.2} ms",
-        ms(latency.p50_us),
-        ms(latency.p99_us),
-        ms(latency.p999_us),
-        ms(latency.max_us)
-    )
+impl Bench {
+    /// The run's setup, which begins the JSON report.
+    pub(super) fn setup_figures(&self, addresses: &[String]) -> Value {
+        json!({
+            "backend": "roost",
+            "label": self.label,
+            "group": self.group.to_string(),
+            "c": self.concurrency,
+            "rate": self.rate,
+            "burst": self.burst,
+            "skew": self.skew,
+            "users": self.users,
+            "body": self.body,
+            "secs": self.seconds,
+            "conns": self.send_connections(),
+            "transport": self.transport_name(),
+            "addresses": addresses,
+            "at": unix_ms() / 1_000,
+        })
+    }
+
+    /// Prints the run's setup.
+    pub(super) fn print_setup(&self, nodes: usize) {
+        let Self { group, body, seconds, .. } = self;
+        let load = match self.rate {
+            Some(rate) if self.burst > 1 => {
+                format!("{} a second, {} at a time", whole(rate), number(self.burst as u64))
+            }
+            Some(rate) => format!("{} a second", whole(rate)),
+            None => format!("{} in flight", self.concurrency),
+        };
+        let skew = match self.skew {
+            0.0 => String::new(),
+            skew => format!(" with a skew of {skew}"),
+        };
+        say!(
+            "{} users{skew}, group {group}, {body} bytes, {load}, {} connections ({}), {nodes} nodes, {seconds} s",
+            number(self.users as u64),
+            self.send_connections(),
+            self.transport_name(),
+        );
+    }
+
+    fn transport_name(&self) -> &'static str {
+        match (self.http, self.link.websocket) {
+            (true, _) => "http",
+            (false, true) => "websocket",
+            (false, false) => "quic",
+        }
+    }
 }
 
-pub(crate) fn print_failures(tally: &Tally) {
-    if tally.errors.total() > 0 {
-        say!("  failed: {}", tally.errors.describe());
-    }
-    if let Some(error) = &tally.first_error {
-        say!("  first error: {error}");
-    }
+/// Formats a rate as a whole number.
+pub(super) fn whole(rate: f64) -> String {
+    number(rate as u64)
 }

@@ -15,20 +15,19 @@ use rand_distr::{Distribution as _, Zipf};
 use roost_api::search::SearchRequest;
 use roost_client::ClientError;
 use roost_client::protocol::{CompactString, Request, SearchPage, SendMessage, Target, build};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{sleep, sleep_until};
 
 use super::back_end::Backend;
-use super::costs::ResourceSample;
 use super::prepare::{CREATE_TIMEOUT, create_conversation, group_of, open_sessions};
-use super::report::{extend, latency_line, print_failures};
+use super::report::{Outcome, whole};
 use super::session::Session;
 use super::stage::PhaseContext;
-use super::tally::{LatencySummary, Tally};
-use super::usage::{Usage, round_to_tenth};
+use super::tally::Tally;
+use super::usage::Usage;
 use super::window::Window;
 use super::workload::user_name;
-use crate::output::{number, say};
+use crate::output::number;
 
 /// Users who send and search. Each has a group with the nine after it.
 const USERS: usize = 100;
@@ -43,20 +42,6 @@ const DEFAULT_RATE: f64 = 1_000.0;
 /// Probe messages per second, and the poll interval for each.
 const PROBES_PER_S: f64 = 10.0;
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
-
-pub(crate) struct SearchResults {
-    tally: Tally,
-    latency: LatencySummary,
-    p95_us: u64,
-    searches_per_s: f64,
-    messages: usize,
-    readers: usize,
-    rate: f64,
-    /// From a send's acknowledgement until a search finds it.
-    searchable_after: LatencySummary,
-    usage: Usage,
-    after: ResourceSample,
-}
 
 /// The groups with their senders, and the HTTP client that searches them.
 struct Searcher<'a> {
@@ -86,7 +71,7 @@ pub(crate) async fn measure(
     backend: Backend,
     messages: usize,
     readers: usize,
-) -> anyhow::Result<SearchResults> {
+) -> anyhow::Result<Outcome> {
     let mut searcher = Searcher { stage, backend, groups: Vec::new() };
     searcher.search(0, 0, "bench".to_owned(), false).await.context("cannot search")?;
     let users = USERS.min(stage.plan.users);
@@ -94,12 +79,8 @@ pub(crate) async fn measure(
     for (user, session) in sessions.iter().enumerate() {
         let others: Vec<usize> =
             (1..GROUP_SIZE.min(users)).map(|step| (user + step) % users).collect();
-        let id = create_conversation(
-            session,
-            &group_of(&others, stage.plan.client_id_for("find", user, 0)),
-        )
-        .await?;
-        searcher.groups.push((session, id));
+        let group = group_of(&others, stage.plan.client_id_for("find", user, 0));
+        searcher.groups.push((session, create_conversation(session, &group).await?));
     }
     let filling = stream::iter(0..messages).map(|count| searcher.send(count, ""));
     filling
@@ -119,18 +100,34 @@ pub(crate) async fn measure(
     let delays = searcher.measure_delay(messages, rate).await;
     tally.errors.add(&delays.errors);
     tally.first_error = tally.first_error.or(delays.first_error);
-    Ok(SearchResults {
-        latency: tally.latencies.summary(),
-        p95_us: tally.latencies.quantile_us(0.95),
-        searches_per_s: round_to_tenth(tally.completed as f64 / window.seconds()),
-        messages,
-        readers,
-        rate,
-        searchable_after: delays.latencies.summary(),
-        usage: Usage::new(&first, &last, window.seconds(), tally.completed),
-        after: last,
-        tally,
-    })
+    let searches_per_s = window.rate(tally.completed);
+    let latency = tally.latencies.summary();
+    let p95_us = tally.latencies.quantile_us(0.95);
+    let delay = delays.latencies.summary();
+
+    let mut outcome = Outcome::default();
+    outcome.add_figures(json!({
+        "searches_per_s": searches_per_s,
+        "lat": latency,
+        "p95_us": p95_us,
+        "hits": tally.references,
+        "messages": messages,
+        "concurrency": readers,
+        "rate": rate,
+        "searchable_after": delay,
+    }));
+    let [searches, messages] = [searches_per_s as u64, messages as u64].map(number);
+    outcome.lines.extend([
+        format!(
+            "search: {searches} searches/s after adding {messages} messages, {readers} readers"
+        ),
+        format!("  answered after p95 {:.2} ms; {latency}", p95_us as f64 / 1_000.0),
+        format!("  at {} sends/s, searchable after {delay}", whole(rate)),
+    ]);
+    outcome.add_failures(&tally);
+    let usage = Usage::new(&first, &last, window.seconds(), tally.completed);
+    usage.report(&stage.meter, &last, &mut outcome);
+    Ok(outcome)
 }
 
 impl Searcher<'_> {
@@ -236,46 +233,5 @@ impl Searcher<'_> {
             sleep(POLL_INTERVAL).await;
         }
         Ok(Some(acknowledged.elapsed()))
-    }
-}
-
-impl SearchResults {
-    pub(crate) fn json(&self) -> Value {
-        let mut line = json!({
-            "searches_per_s": self.searches_per_s,
-            "lat": self.latency,
-            "p95_us": self.p95_us,
-            "hits": self.tally.references,
-            "messages": self.messages,
-            "concurrency": self.readers,
-            "rate": self.rate,
-            "searchable_after": self.searchable_after,
-            "errors": self.tally.errors.total(),
-            "errors_by_code": self.tally.errors,
-            "first_error": self.tally.first_error,
-        });
-        extend(&mut line, self.usage.json());
-        line
-    }
-
-    pub(crate) fn print(&self, addresses: &[String]) {
-        say!(
-            "search: {} searches/s after adding {} messages, {} readers",
-            number(self.searches_per_s as u64),
-            number(self.messages as u64),
-            self.readers
-        );
-        say!(
-            "  answered after p95 {:.2} ms; {}",
-            self.p95_us as f64 / 1_000.0,
-            latency_line(&self.latency)
-        );
-        say!(
-            "  at {} sends/s, searchable after {}",
-            number(self.rate as u64),
-            latency_line(&self.searchable_after)
-        );
-        print_failures(&self.tally);
-        self.usage.print(addresses, &self.after);
     }
 }

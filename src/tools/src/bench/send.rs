@@ -10,20 +10,18 @@ use anyhow::Context as _;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 use roost_client::protocol::{CompactString, Request, SendMessage, Target, build};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::costs::ResourceSample;
 use super::progress::Progress;
-use super::report::{latency_line, print_failures};
+use super::report::{Outcome, whole};
 use super::session::Session;
 use super::stage::PhaseContext;
-use super::tally::{Counters, LatencySummary, Tally};
-use super::usage::{Usage, format_optional, growth_per_operation, mib, round_to_tenth, stored};
+use super::tally::{Counters, Tally};
+use super::usage::{Usage, format_optional, growth_per_operation, mib, stored};
 use super::window::Window;
 use super::workload::Workload;
-use crate::output::{number, say};
 
 /// Time for background writes to reach the disk before space is measured.
 const SETTLE_TIME: Duration = Duration::from_millis(1_200);
@@ -35,18 +33,6 @@ pub(crate) struct Senders {
     pub(crate) counters: Arc<Counters>,
 }
 
-/// The results of the `send` phase.
-pub(crate) struct Sent {
-    tally: Tally,
-    latency: LatencySummary,
-    sends_per_s: f64,
-    references_per_s: f64,
-    usage: Usage,
-    disk_bytes_per_send: Option<f64>,
-    written_bytes_per_send: Option<f64>,
-    after: ResourceSample,
-}
-
 /// Runs the phase.
 ///
 /// # Errors
@@ -54,7 +40,7 @@ pub(crate) struct Sent {
 pub(crate) async fn measure(
     stage: &PhaseContext,
     sessions: Vec<Arc<Session>>,
-) -> anyhow::Result<Sent> {
+) -> anyhow::Result<Outcome> {
     let counters = Arc::new(Counters::default());
     let senders =
         Arc::new(Senders { plan: stage.plan.clone(), sessions, counters: counters.clone() });
@@ -71,19 +57,36 @@ pub(crate) async fn measure(
     let tally = tally?;
     sleep(SETTLE_TIME).await;
     let after = stage.meter.read().await;
-    let seconds = window.seconds();
-    Ok(Sent {
-        latency: tally.latencies.summary(),
-        sends_per_s: round_to_tenth(tally.completed as f64 / seconds),
-        references_per_s: round_to_tenth(tally.references as f64 / seconds),
-        usage: Usage::new(&first, &last, seconds, tally.completed),
-        disk_bytes_per_send: growth_per_operation(&before, &after, tally.all, |node| node.data),
-        written_bytes_per_send: growth_per_operation(&before, &after, tally.all, |node| {
-            node.written
-        }),
-        after,
-        tally,
-    })
+    let latency = tally.latencies.summary();
+    let rates = [tally.completed, tally.references].map(|count| window.rate(count));
+    let usage = Usage::new(&first, &last, window.seconds(), tally.completed);
+    let disk = growth_per_operation(&before, &after, tally.all, |node| node.data);
+    let written = growth_per_operation(&before, &after, tally.all, |node| node.written);
+
+    let mut outcome = Outcome::default();
+    outcome.add_figures(json!({
+        "sends_per_s": rates[0],
+        "refs_per_s": rates[1],
+        "lat": latency,
+        "all_sends": tally.all,
+        "server_cpu_us_per_send": usage.node_us_per_request,
+        "disk_bytes_per_send": disk,
+        "written_bytes_per_send": written,
+        "rss_mb": mib(&after, |node| node.resident),
+        "rss_peak_mb": mib(&after, |node| node.peak),
+        "disk_mb": mib(&after, |node| node.data),
+        "stored": stored(&after),
+    }));
+    let [sends, references] = rates.map(whole);
+    outcome.add_line(format!("send: {sends} sends/s, {references} references/s"));
+    outcome.add_line(format!("  acknowledged after {latency}"));
+    outcome.add_failures(&tally);
+    usage.report(&stage.meter, &after, &mut outcome);
+    let [cpu, disk, written] = [usage.node_us_per_request, disk, written].map(format_optional);
+    outcome.add_line(format!(
+        "  per send, all nodes together: {cpu} µs of CPU time, {disk} bytes more on disk, {written} bytes written"
+    ));
+    Ok(outcome)
 }
 
 impl Senders {
@@ -156,47 +159,6 @@ impl Senders {
 /// The connections that a sender uses: several of its own, or one shared with others.
 fn connection_indexes(sender: usize, senders: usize, connections: usize) -> Vec<usize> {
     (sender % connections..connections).step_by(senders).collect()
-}
-
-impl Sent {
-    /// The top-level figures of the JSON report.
-    pub(crate) fn json(&self) -> Value {
-        let mut line = json!({
-            "sends_per_s": self.sends_per_s,
-            "refs_per_s": self.references_per_s,
-            "lat": self.latency,
-            "errors": self.tally.errors.total(),
-            "errors_by_code": self.tally.errors,
-            "first_error": self.tally.first_error,
-            "all_sends": self.tally.all,
-            "server_cpu_us_per_send": self.usage.node_us_per_request,
-            "disk_bytes_per_send": self.disk_bytes_per_send,
-            "written_bytes_per_send": self.written_bytes_per_send,
-            "rss_mb": mib(&self.after, |node| node.resident),
-            "rss_peak_mb": mib(&self.after, |node| node.peak),
-            "disk_mb": mib(&self.after, |node| node.data),
-            "stored": stored(&self.after),
-        });
-        super::report::extend(&mut line, self.usage.json());
-        line
-    }
-
-    pub(crate) fn print(&self, addresses: &[String]) {
-        say!(
-            "send: {} sends/s, {} references/s",
-            number(self.sends_per_s as u64),
-            number(self.references_per_s as u64)
-        );
-        say!("  acknowledged after {}", latency_line(&self.latency));
-        print_failures(&self.tally);
-        self.usage.print(addresses, &self.after);
-        say!(
-            "  per send, all nodes together: {} µs of CPU time, {} bytes more on disk, {} bytes written",
-            format_optional(self.usage.node_us_per_request),
-            format_optional(self.disk_bytes_per_send),
-            format_optional(self.written_bytes_per_send)
-        );
-    }
 }
 
 #[cfg(test)]

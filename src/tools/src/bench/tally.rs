@@ -1,6 +1,7 @@
 //! A benchmark phase's counts, latencies and errors.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -60,16 +61,20 @@ pub(crate) struct LatencySummary {
     pub(crate) count: u64,
 }
 
+impl fmt::Display for LatencySummary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let quantiles_us = [self.p50_us, self.p99_us, self.p999_us, self.max_us];
+        let [p50, p99, p999, max] = quantiles_us.map(|us| us as f64 / 1_000.0);
+        write!(f, "p50 {p50:.2} ms, p99 {p99:.2} ms, p99.9 {p999:.2} ms, max {max:.2} ms")
+    }
+}
+
 /// Error counts, by protocol error code or kind of connection failure.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(transparent)]
 pub(crate) struct Errors(BTreeMap<&'static str, u64>);
 
 impl Errors {
-    pub(crate) fn count(&mut self, error: &ClientError) {
-        self.count_as(code(error), 1);
-    }
-
     /// Counts failures under a given code.
     pub(crate) fn count_as(&mut self, code: &'static str, count: u64) {
         if count > 0 {
@@ -128,10 +133,8 @@ pub(crate) struct Tally {
 impl Tally {
     /// Counts a failure.
     pub(crate) fn failed(&mut self, error: &ClientError) {
-        self.errors.count(error);
-        if self.first_error.is_none() {
-            self.first_error = Some(error.to_string());
-        }
+        self.errors.count_as(code(error), 1);
+        self.first_error.get_or_insert_with(|| error.to_string());
     }
 
     /// Merges another tally.

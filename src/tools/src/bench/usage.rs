@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::costs::{NodeSample, ResourceSample};
-use crate::output::say;
+use super::costs::{Meter, NodeSample, ResourceSample};
+use super::report::Outcome;
 
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -51,41 +51,26 @@ impl Usage {
         }
     }
 
-    pub(crate) fn json(&self) -> Value {
-        json!({
+    /// Adds the figures to an outcome, and a line for each node with its memory and disk usage in `now`.
+    pub(super) fn report(&self, meter: &Meter, now: &ResourceSample, outcome: &mut Outcome) {
+        outcome.add_figures(json!({
             "cpu_driver_pct": self.driver,
             "cpu_servers_pct": self.nodes,
             "cpu_idle_pct": self.idle,
             "cpu_other_pct": self.other,
-        })
-    }
-
-    /// Prints one line of resource usage per node.
-    pub(crate) fn print(&self, addresses: &[String], now: &ResourceSample) {
-        say!(
-            "  {:<24} {:>8} {:>9} {:>9} {:>9}",
-            "node",
-            "CPU %",
-            "RSS MiB",
-            "peak MiB",
-            "disk MiB"
-        );
-        for ((address, node), cpu) in addresses.iter().zip(&now.nodes).zip(&self.nodes) {
-            let mib = |bytes: Option<f64>| format_optional(bytes.map(|bytes| bytes / MIB));
+        }));
+        let row = |who: &str, cpu: Option<f64>| format!("  {who:<24} {:>8}", format_optional(cpu));
+        let mib = |bytes: Option<f64>| format!(" {:>9}", format_optional(bytes.map(|it| it / MIB)));
+        outcome.add_line("  node                        CPU %   RSS MiB  peak MiB  disk MiB");
+        for ((address, node), cpu) in meter.addresses().zip(&now.nodes).zip(&self.nodes) {
             let role = if node.is_leader == Some(1.0) { " leads" } else { "" };
-            say!(
-                "  {:<24} {:>8} {:>9} {:>9} {:>9}",
-                format!("{address}{role}"),
-                format_optional(*cpu),
-                mib(node.resident),
-                mib(node.peak),
-                mib(node.data)
-            );
+            let sizes = [node.resident, node.peak, node.data].map(mib).concat();
+            outcome.add_line(row(&format!("{address}{role}"), *cpu) + &sizes);
         }
-        say!("  {:<24} {:>8}", "this driver", format_optional(Some(self.driver)));
+        outcome.add_line(row("this driver", Some(self.driver)));
         if self.other.is_some() {
-            say!("  {:<24} {:>8}", "other work here", format_optional(self.other));
-            say!("  {:<24} {:>8}", "idle here", format_optional(self.idle));
+            outcome.add_line(row("other work here", self.other));
+            outcome.add_line(row("idle here", self.idle));
         }
     }
 }

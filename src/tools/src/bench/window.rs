@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep_until;
 
 use super::costs::{Meter, ResourceSample};
+use super::usage::round_to_tenth;
 
 /// The times of a phase.
 #[derive(Debug, Clone, Copy)]
@@ -33,6 +34,11 @@ impl Window {
     /// How long it measures, in seconds.
     pub(crate) fn seconds(&self) -> f64 {
         (self.end - self.begin).as_secs_f64()
+    }
+
+    /// `count` per measured second, rounded to a tenth.
+    pub(crate) fn rate(&self, count: u64) -> f64 {
+        round_to_tenth(count as f64 / self.seconds())
     }
 
     /// Samples resource usage at the start and the end of the window. Returns when the window ends.

@@ -12,7 +12,7 @@ use std::str::FromStr;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 use rand_distr::{Distribution as _, Zipf};
-use roost_client::protocol::{Body, CompactString, limits};
+use roost_client::protocol::{Body, CompactString, format_compact, limits};
 
 /// Conversations of each size that a user is in, on average.
 const CONVERSATIONS_PER_USER: usize = 5;
@@ -64,14 +64,7 @@ impl std::fmt::Display for Group {
 /// A user's id.
 pub(crate) fn user_name(user: usize) -> CompactString {
     // Up to 24 bytes are stored inline.
-    compact(format_args!("bench-{user}"))
-}
-
-fn compact(arguments: std::fmt::Arguments<'_>) -> CompactString {
-    let mut text = CompactString::default();
-    // Writing to a string cannot fail.
-    let _ = std::fmt::Write::write_fmt(&mut text, arguments);
-    text
+    format_compact!("bench-{user}")
 }
 
 /// All conversations of one size.
@@ -182,20 +175,20 @@ impl Workload {
 
     /// A client ID that is unique across sends and runs.
     pub(crate) fn client_id(&self, session: usize, count: u64) -> CompactString {
-        compact(format_args!("{:x}-{session:x}-{count:x}", self.run))
+        format_compact!("{:x}-{session:x}-{count:x}", self.run)
     }
 
     /// A client ID of this run, namespaced by `purpose`.
     pub(crate) fn client_id_for(&self, purpose: &str, session: usize, count: u64) -> CompactString {
-        compact(format_args!("{:x}-{purpose}-{session:x}-{count:x}", self.run))
+        format_compact!("{:x}-{purpose}-{session:x}-{count:x}", self.run)
     }
 
     /// The client ID that creates a conversation. It is the same in every run.
     pub(crate) fn creation_id(&self, size: usize, index: usize) -> CompactString {
         let (users, sessions) = (self.users, self.sessions);
         match self.skew > 0.0 {
-            false => compact(format_args!("bench-{users}-{sessions}-{size}-{index}")),
-            true => compact(format_args!("bench-{users}-{sessions}-{size}-{index}-{}", self.skew)),
+            false => format_compact!("bench-{users}-{sessions}-{size}-{index}"),
+            true => format_compact!("bench-{users}-{sessions}-{size}-{index}-{}", self.skew),
         }
     }
 }
