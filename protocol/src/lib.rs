@@ -11,6 +11,7 @@
 //!
 //! Start with the table of [`operations!`]. Structs may gain fields, so other crates create them with [`build!`].
 
+#[macro_use]
 mod wire;
 pub mod current;
 pub mod frame;

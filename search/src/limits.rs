@@ -6,8 +6,7 @@ use std::time::Duration;
 pub const MAX_TERMS: usize = 16;
 /// Minimum length of a prefix, in characters.
 pub const MIN_PREFIX_CHARS: usize = 2;
-/// Maximum number of words that a prefix could match in release 40f098e. There is no such limit now.
-pub const MAX_PREFIX_WORDS: usize = 1_000;
+
 /// A longer word is indexed by this many bytes, and verified whole.
 pub const INDEXED_WORD_BYTES: usize = 32;
 /// Maximum number of highlighted ranges of a body or a file name.

@@ -3,7 +3,7 @@
 use std::cell::LazyCell;
 use std::ops::Range;
 
-use crate::limits::{MAX_PREFIX_WORDS, MAX_RANGES, MAX_TERMS, MIN_PREFIX_CHARS};
+use crate::limits::{MAX_RANGES, MAX_TERMS, MIN_PREFIX_CHARS};
 use crate::pattern::{Pattern, Phrase, STARS};
 use crate::plan::Plan;
 use crate::tokens::{Kind, Tokens};
@@ -26,9 +26,6 @@ pub enum QueryError {
     /// See [`MIN_PREFIX_CHARS`].
     #[error("a prefix needs at least {MIN_PREFIX_CHARS} characters before `*`: use a longer one")]
     ShortPrefix,
-    /// Never returned: a prefix may match any number of words.
-    #[error("a prefix matches more than {MAX_PREFIX_WORDS} words: use a longer one")]
-    CommonPrefix,
 }
 
 /// A parsed query. It has no `Debug`, so that its text stays out of logs.

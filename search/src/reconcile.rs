@@ -175,6 +175,7 @@ fn disjoint(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
 
 /// A comparison of all messages. It first goes through the newest messages of the active conversations, which people
 /// look for most, and then through everything.
+#[derive(Default)]
 pub(crate) struct FullScan {
     /// Since when the index may have text that has left the store; `None` if it began without any.
     pub(crate) stale_since: Option<Instant>,
@@ -192,16 +193,7 @@ pub(crate) struct FullScan {
 
 impl FullScan {
     pub(crate) fn new(stale_since: Option<Instant>) -> Self {
-        Self {
-            stale_since,
-            added: 0,
-            is_first_pass: true,
-            listed: VecDeque::new(),
-            last_listed: None,
-            current: None,
-            read: 0,
-            read_first: 0,
-        }
+        Self { stale_since, is_first_pass: true, ..Self::default() }
     }
 
     /// Progress in percent, given the store's message count; always below 100.

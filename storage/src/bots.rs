@@ -54,13 +54,13 @@ impl From<Answer> for FullAnswer {
 }
 
 /// Reads what bots have replied to, for handlers and queries.
-trait BotLookup: Metadata {
-    fn answered(&self, user: &UserId, id: &WebhookId) -> Result<Vec<(u64, u64)>, Fault> {
-        self.decoded_or_default("what a bot replied to", &keys::answered(user, id))
-    }
+fn answered(
+    store: &impl Metadata,
+    user: &UserId,
+    id: &WebhookId,
+) -> Result<Vec<(u64, u64)>, Fault> {
+    store.decoded_or_default("what a bot replied to", &keys::answered(user, id))
 }
-
-impl<L: Metadata + ?Sized> BotLookup for L {}
 
 pub(crate) fn deliver(
     tx: &mut Tx<'_>,
@@ -73,17 +73,17 @@ pub(crate) fn deliver(
     let Some((user, after)) = replying_bot.filter(|_| !answers.is_empty()) else {
         return Ok(Reply::Done);
     };
-    let (count, deduplicates) = (answers.len(), !tx.before(version::BOT_REPLIES));
-    let answered = if deduplicates { tx.answered(&user, id)? } else { Vec::new() };
+    let count = answers.len();
+    let answered = answered(tx, &user, id)?;
     if answered.iter().any(|&(from, to)| from < acknowledged && after < to) {
         return Ok(Reply::Done);
     }
-    let rejections = if deduplicates && tx.access(&user)?.suspended_at_ms.is_some() {
+    let rejections = if tx.access(&user)?.suspended_at_ms.is_some() {
         vec![Rejection::Forbidden("this user is suspended".to_owned()); count]
     } else {
         send_all(tx, &user, answers)?
     };
-    if deduplicates && rejections.len() < count {
+    if !tx.before(version::BOT_REPLIES) && rejections.len() < count {
         put_answered(tx, &user, id, &insert_range(answered, (after, acknowledged)))?;
     }
     Ok(if rejections.is_empty() { Reply::Done } else { Reply::Refused(rejections) })
@@ -106,14 +106,7 @@ fn send_all(
             rejections.push(why);
             continue;
         }
-        let content = Content {
-            body,
-            content_type,
-            ttl_ms,
-            extras,
-            original_fingerprint: None,
-            keeps_unread: false,
-        };
+        let content = Content { body, content_type, ttl_ms, extras, ..Content::default() };
         match as_backend(tx, |tx| send(tx, user, target, &client_id, Attempt(0), content)) {
             Ok(_) => tx.expire_dedup()?,
             Err(Refusal::Rejected(why)) => rejections.push(why),
@@ -177,7 +170,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn answered(&self, user: &UserId, id: &WebhookId) -> Result<Vec<(u64, u64)>, Fault> {
-        BotLookup::answered(self, user, id)
+        answered(self, user, id)
     }
 }
 

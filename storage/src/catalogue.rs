@@ -9,8 +9,8 @@ use crate::{Fault, files, reports};
 ///
 /// The meaning of a log entry never changes: one node replays today what another applied before an upgrade. New behaviour
 /// in `apply` therefore depends on the active version, which [`Command::Activate`](crate::command::Command::Activate) raises once
-/// all nodes support it. A version that introduced unrelated features has a name for each. `docs/storage.md` lists all
-/// changes.
+/// all nodes support it. A version that introduced unrelated features has a name for each that the code checks.
+/// `docs/storage.md` lists all changes.
 pub mod version {
 
     /// The version of a new store.
@@ -39,15 +39,17 @@ pub mod version {
     pub const USER_DELETION: u32 = RETENTION;
 
     /// Conditional commands, and the settings version.
+    ///
+    /// Also from this version: a node can resume a join that a change of leader interrupted.
     pub const CONDITIONS: u32 = 6;
     /// Eviction runs in rounds, and purges and trims are revalidated when applied.
     pub const EVICTION: u32 = CONDITIONS;
     /// A deletion finds every record that names its user, and a reused name starts afresh.
     pub const FULL_DELETION: u32 = CONDITIONS;
-    /// A node can resume a join that a change of leader interrupted.
-    pub const INTERRUPTED_JOINS: u32 = CONDITIONS;
 
     /// One table of permissions holds for every command.
+    ///
+    /// Also from this version: members can be replicas, which never vote.
     pub const PERMISSIONS: u32 = 7;
     /// Devices can be signed out, and users suspended.
     pub const SIGN_OUT: u32 = PERMISSIONS;
@@ -55,8 +57,6 @@ pub mod version {
     pub const NOTIFICATIONS: u32 = PERMISSIONS;
     /// Bots reply with all fields of a send, and only once. Webhooks have metadata, and their calls can be shortened.
     pub const BOT_REPLIES: u32 = PERMISSIONS;
-    /// Members can be replicas, which never vote.
-    pub const REPLICAS: u32 = PERMISSIONS;
 
     /// Large conversations have streams, and are deleted in steps.
     pub const STREAMS: u32 = 8;
@@ -128,11 +128,13 @@ pub mod version {
     pub const CHECKED_DISCARDS: u32 = 20;
 
     /// A backend's revocations do not reach the administrator of the same name.
+    ///
+    /// Also from this version: tokens and file URLs name their issuer, and all nodes enforce its revocation.
+    /// A forwarded batch may wait at the leader for the next entry.
+    /// Nodes tell each other which users have a foreground connection.
     pub const ADMIN_ACCESS: u32 = 21;
     /// A former member learns no member count, and all nodes enforce the policies that hide groups and profiles.
     pub const CONCEALMENT: u32 = ADMIN_ACCESS;
-    /// Tokens and file URLs name their issuer, and all nodes enforce its revocation.
-    pub const ISSUERS: u32 = ADMIN_ACCESS;
     /// A revocation makes only its user's writes stale.
     pub const OWN_REVOCATIONS: u32 = ADMIN_ACCESS;
     /// Users can have limits of their own, and all nodes enforce the policies for open sign-up.
@@ -141,12 +143,8 @@ pub mod version {
     pub const NOTIFIED_DEVICES: u32 = ADMIN_ACCESS;
     /// The text of a reaction that nobody uses any more can be erased.
     pub const REACTION_ERASURE: u32 = ADMIN_ACCESS;
-    /// A forwarded batch may wait at the leader for the next entry.
-    pub const DEFERRAL: u32 = ADMIN_ACCESS;
     /// Managed conversations, a permission for every action, slow mode, labels, and direct conversations with a key.
     pub const GOVERNANCE: u32 = ADMIN_ACCESS;
-    /// Nodes tell each other which users have a foreground connection.
-    pub const FOREGROUND: u32 = ADMIN_ACCESS;
     /// Users can be bound to a provider's accounts, and be invited.
     pub const SIGN_IN: u32 = ADMIN_ACCESS;
     /// An edit can depend on a message's version or stream it again, and a reply's sources have their own limit.

@@ -139,9 +139,7 @@ fn forget_metadata(tx: &mut Tx<'_>, user: &UserId, device: &DeviceId) -> Result<
     if wechat::is_linked(tx, user, device)? {
         wechat::put(tx, device, None)?;
     }
-    if !tx.before(version::SIGN_OUT) {
-        metadata::forget_all(tx, notifications::keys::badges_on(user, device))?;
-    }
+    metadata::forget_all(tx, notifications::keys::badges_on(user, device))?;
     metadata::forget(tx, &MetadataKey::Device(user.clone(), device.clone()))
 }
 

@@ -244,7 +244,6 @@ pub(crate) fn set_label(
     metadata::put_value(tx, keys::label(id, user), (!label.is_empty()).then_some(&label))
 }
 
-#[allow(clippy::missing_errors_doc, reason = "each fails only at a fault of the cold tier")]
 impl View<'_> {
     /// A conversation's permissions beyond its [`Terms`].
     pub fn controls(&self, id: &ConversationId) -> Result<Controls, Fault> {

@@ -46,15 +46,10 @@ pub(crate) type ReactionMask = u32;
 /// A user and its reactions to a message.
 pub type Reacting = (UserId, Vec<CompactString>);
 
-/// Reads reactions, for handlers and queries.
-pub(crate) trait ReactionLookup: Metadata {
-    /// A member's reactions.
-    fn reaction_mask(&self, key: &[u8]) -> Result<ReactionMask, Fault> {
-        self.decoded_or_default("a member's reactions", key)
-    }
+/// A member's reactions.
+pub(crate) fn reaction_mask(store: &impl Metadata, key: &[u8]) -> Result<ReactionMask, Fault> {
+    store.decoded_or_default("a member's reactions", key)
 }
-
-impl<L: Metadata + ?Sized> ReactionLookup for L {}
 
 pub(crate) fn react(
     tx: &mut Tx<'_>,
@@ -86,7 +81,7 @@ pub(crate) fn react(
         }
     };
     let key = keys::reaction(&conversation, seq, user);
-    let old_mask = tx.reaction_mask(&key)?;
+    let old_mask = reaction_mask(tx, &key)?;
     let bit = 1 << index;
     if (old_mask & bit != 0) == on {
         return Ok(Reply::Done);
@@ -169,7 +164,7 @@ impl View<'_> {
         if message.more.as_ref().is_none_or(|more| more.reactions.is_empty()) {
             return Ok(Vec::new());
         }
-        let mask = self.reaction_mask(&keys::reaction(conversation, message.seq, user))?;
+        let mask = reaction_mask(self, &keys::reaction(conversation, message.seq, user))?;
         Ok(texts(message, mask))
     }
 

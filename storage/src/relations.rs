@@ -21,7 +21,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
 use crate::users::Trace;
 use crate::users::delete::check_not_deleted;
-use crate::{Fault, codec, users, version};
+use crate::{Fault, users, version};
 
 /// Maximum length of a contact request's text, in bytes.
 pub const MAX_GREETING_BYTES: usize = 1_024;
@@ -193,8 +193,8 @@ fn end_contact(own: &mut Relation, theirs: &mut Relation) {
 }
 
 fn put(tx: &mut Tx<'_>, user: &UserId, other: &UserId, relation: &Relation) -> Result<(), Fault> {
-    let value = (*relation != Relation::default()).then(|| codec::encode(relation).into());
-    metadata::put(tx, keys::relation(user, other), value)
+    let value = (*relation != Relation::default()).then_some(relation);
+    metadata::put_value(tx, keys::relation(user, other), value)
 }
 
 /// Sets or lifts a block, and the blocked user's mute in their direct conversation.
@@ -204,11 +204,7 @@ fn set_block(
     other: &UserId,
     is_blocked: bool,
 ) -> Result<(), Fault> {
-    metadata::put(
-        tx,
-        keys::blocked_by(other, user),
-        is_blocked.then(|| codec::encode(&true).into()),
-    )?;
+    metadata::put_value(tx, keys::blocked_by(other, user), is_blocked.then_some(&true))?;
     let id = direct_id(tx, ConversationId::direct(user, other), [user, other])?;
     // The remaining member of a direct conversation with a deleted user stays muted.
     if !tx.before(version::FULL_DELETION) && !tx.are_members(&id, [user, other])? {
@@ -231,11 +227,9 @@ pub(crate) fn check_not_blocked<'a>(
     user: &UserId,
     others: impl IntoIterator<Item = &'a UserId>,
 ) -> Result<(), Refusal> {
-    if !tx.before(version::METADATA) {
-        for other in others {
-            if tx.is_blocked_by(user, other)? {
-                return Err(Rejection::Blocked(other.clone()).into());
-            }
+    for other in others {
+        if tx.is_blocked_by(user, other)? {
+            return Err(Rejection::Blocked(other.clone()).into());
         }
     }
     Ok(())
@@ -250,8 +244,7 @@ pub(crate) fn with_blocks(
 ) -> Result<NewConversation, Refusal> {
     check_not_deleted(tx, [creator, peer])?;
     check_not_blocked(tx, creator, [peer])?;
-    if !tx.before(version::METADATA)
-        && tx.relation(creator, peer)?.blocks
+    if tx.relation(creator, peer)?.blocks
         && let Entry::Occupied(mut peer) = request.members.entry(peer.clone())
     {
         peer.get_mut().role = Role::Muted;
@@ -297,9 +290,6 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn barred_by(&self, user: &UserId) -> Result<BTreeSet<UserId>, Fault> {
-        if !self.has_metadata() {
-            return Ok(BTreeSet::new());
-        }
         let blockers = self.metadata_after(keys::blockers_of(user), &[], usize::MAX)?;
         blockers.into_iter().map(|stored| Ok(metadata::with_trailing_id(stored)?.0)).collect()
     }

@@ -198,9 +198,6 @@ pub(crate) fn forget_user(
     user: &UserId,
     deletion: &Deletion,
 ) -> Result<usize, Fault> {
-    if tx.before(version::REPORTS) {
-        return Ok(0);
-    }
     let (successor, outlives_subject) = (&deletion.successor, !tx.before(version::LASTING_REPORTS));
     let mut entries = tx.metadata_after(keys::reports_by(user), &[], REPORTS_PER_STEP)?;
     if entries.is_empty() && !(outlives_subject && successor == user) {

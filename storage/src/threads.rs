@@ -8,7 +8,8 @@ use std::ops::Range;
 use crate::command::Rejection;
 use crate::limits::MAX_PAGE;
 use crate::members::rights::Rights as _;
-use crate::messages::revise::require_visible_message;
+use crate::messages::ended::Direction;
+use crate::messages::revise::visible_message;
 use crate::messages::{
     Extras, HistoryPage, HistoryRange, Message, Progress, REPLY_LOOKBACK, Replies,
 };
@@ -130,11 +131,8 @@ pub(crate) fn check_root(
     root: u64,
 ) -> Result<(), Refusal> {
     let hidden_to = tx.hidden_to(conversation, head.terms, sender)?.max(head.recreated_after);
-    let visible = |seq| match require_visible_message(tx, conversation, head, seq) {
-        Ok(message) => Ok((seq > hidden_to).then_some(message)),
-        Err(Refusal::Rejected(_)) => Ok(None),
-        Err(fault) => Err(fault),
-    };
+    let visible =
+        |seq| visible_message(tx, conversation, head, seq).map(|it| it.filter(|_| seq > hidden_to));
     // Messages released after delivery still exist on the devices.
     let is_on_devices = (head.recreated_after + 1..=head.gone_to).contains(&root)
         && matches!(head.retention, Retention::UntilDelivered { .. });
@@ -173,10 +171,8 @@ pub(crate) fn forget(
     if old.has_stopped_streaming() {
         metadata::put(tx, messages::keys::stopped(conversation, old.seq), None)?;
     }
-    if !tx.before(version::SAFE_DEFAULTS) {
-        messages::regeneration::forget(tx, conversation, old)?;
-        messages::conflicts::forget(tx, conversation, old)?;
-    }
+    messages::regeneration::forget(tx, conversation, old)?;
+    messages::conflicts::forget(tx, conversation, old)?;
     IndexEntries::of(old).map_or(Ok(()), |index_entries| index_entries.set(tx, conversation, false))
 }
 
@@ -196,12 +192,9 @@ impl View<'_> {
         let Some(record) = self.conversation(id)? else {
             return Ok(HistoryPage { messages: Vec::new(), more: false });
         };
-        let (first, end) = (self.first_readable(id, &record, reader, now_ms)?, record.tail + 1);
-        let (mut seqs, is_forward) = match range {
-            HistoryRange::Newest => (first..end, false),
-            HistoryRange::Before(seq) => (first..end.min(seq), false),
-            HistoryRange::After(seq) => (first.max(seq.saturating_add(1))..end, true),
-        };
+        let first = self.first_readable(id, &record, reader, now_ms)?;
+        let (mut seqs, direction) = range.within(first..record.tail + 1);
+        let is_forward = direction == Direction::Newer;
         // Read one extra to detect whether more follow.
         let max = usize::try_from(page(limit)).unwrap_or(MAX_PAGE) + 1;
         let mut messages = Vec::new();
@@ -232,12 +225,7 @@ impl View<'_> {
                 break;
             }
         }
-        let more = messages.len() == max;
-        messages.truncate(max - 1);
-        if !is_forward {
-            messages.reverse();
-        }
-        Ok(HistoryPage { messages, more })
+        Ok(HistoryPage::of(messages, max, direction))
     }
 
     /// The next replies among these messages, each with the end of its own lifetime.

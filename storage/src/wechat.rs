@@ -18,7 +18,7 @@ use crate::store::metadata::Metadata;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
 use crate::users::delete::check_not_deleted;
-use crate::{Fault, devices, version};
+use crate::{Fault, devices};
 
 /// Longest state of a linked device.
 pub const MAX_LINK_BYTES: usize = 1024;
@@ -68,18 +68,14 @@ pub struct Relayed {
 }
 
 /// Reads links, for handlers and queries.
-trait LinkLookup: Metadata {
-    fn link(&self, device: &DeviceId) -> Result<Option<Link>, Fault> {
-        self.decoded("a link", &keys::link(device))
-    }
+fn link_of(store: &impl Metadata, device: &DeviceId) -> Result<Option<Link>, Fault> {
+    store.decoded("a link", &keys::link(device))
 }
-
-impl<L: Metadata + ?Sized> LinkLookup for L {}
 
 pub(crate) fn link(tx: &mut Tx<'_>, linking: Linking) -> Result<Reply, Refusal> {
     let Linking { device, expected, link, cursor, message } = linking;
     check_size("bytes of a link", link.as_ref().map_or(0, |it| it.state.len()), MAX_LINK_BYTES)?;
-    if tx.link(&device)? != expected {
+    if link_of(tx, &device)? != expected {
         return Err(Rejection::Changed.into());
     }
     let owner = link.as_ref().and_then(|link| link.user.as_ref());
@@ -104,14 +100,9 @@ pub(crate) fn link(tx: &mut Tx<'_>, linking: Linking) -> Result<Reply, Refusal> 
 fn relay(tx: &mut Tx<'_>, message: Relayed) -> Result<Reply, Refusal> {
     let Relayed { sender, recipient, client_id, attempt, body, content_type, extras } = message;
     // Each attempt uploads the file under a new ID, so the content cannot identify a duplicate.
-    let content = Content {
-        body,
-        content_type,
-        ttl_ms: None,
-        extras,
-        original_fingerprint: Some([0; 16]),
-        keeps_unread: false,
-    };
+    let original_fingerprint = Some([0; 16]);
+    let content =
+        Content { body, content_type, extras, original_fingerprint, ..Content::default() };
     send(tx, &sender, Target::User(recipient), &client_id, attempt, content)
 }
 
@@ -177,8 +168,7 @@ pub(crate) fn next_awaiting(
 
 /// Whether a user's device is linked.
 pub(crate) fn is_linked(tx: &Tx<'_>, user: &UserId, device: &DeviceId) -> Result<bool, Fault> {
-    Ok(!tx.before(version::LINKS)
-        && tx.link(device)?.is_some_and(|link| link.user.as_ref() == Some(user)))
+    Ok(link_of(tx, device)?.is_some_and(|link| link.user.as_ref() == Some(user)))
 }
 
 pub(crate) fn put(tx: &mut Tx<'_>, device: &DeviceId, link: Option<&Link>) -> Result<(), Fault> {
@@ -213,7 +203,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn link(&self, device: &DeviceId) -> Result<Option<Link>, Fault> {
-        LinkLookup::link(self, device)
+        link_of(self, device)
     }
 
     /// A page of links of devices whose IDs begin with `prefix`, above `after`, in the order of those IDs.

@@ -67,26 +67,18 @@ impl ErrorBody {
     }
 }
 
-/// Why the node closes the connection.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Closing {
-    /// One of [`CloseCode`]'s texts, or one of a later version.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub code: CompactString,
-    /// A human-readable reason.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub message: String,
-    /// Whether to connect again.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub reconnect: bool,
-    /// The reconnect delay, in milliseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub retry_after_ms: Option<u64>,
+response! {
+    /// Why the node closes the connection.
+    pub struct Closing {
+        /// One of [`CloseCode`]'s texts, or one of a later version.
+        code: text(String),
+        /// A human-readable reason.
+        message: defaulted(String),
+        /// Whether to connect again.
+        reconnect: defaulted(bool),
+        /// The reconnect delay, in milliseconds.
+        retry_after_ms: optional_number,
+    }
 }
 
 impl Closing {

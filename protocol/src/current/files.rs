@@ -8,37 +8,26 @@ use crate::wire::limits::MAX_FILES_PER_MESSAGE;
 use crate::wire::size::text;
 use crate::wire::value::Value;
 
-/// A message attachment.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Attachment {
-    /// The file's ID.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub id: CompactString,
-    /// Its name, as the uploader gave it. It is text, and never safe to use as a path.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub name: CompactString,
-    /// Its media type, as the uploader gave it.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub content_type: CompactString,
-    /// Its length in bytes.
-    pub size: u64,
-    /// The width of a picture or video, in pixels.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub width: Option<u32>,
-    /// Its height.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub height: Option<u32>,
-    /// How long a recording lasts, in milliseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub duration_ms: Option<u64>,
-    /// Present, and true, if it has a thumbnail.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub thumbnail: bool,
+response! {
+    /// A message attachment.
+    pub struct Attachment {
+        /// The file's ID.
+        id: text(String),
+        /// Its name, as the uploader gave it. It is text, and never safe to use as a path.
+        name: text(String),
+        /// Its media type, as the uploader gave it.
+        content_type: text(String),
+        /// Its length in bytes.
+        size: number,
+        /// The width of a picture or video, in pixels.
+        width: optional(u32),
+        /// Its height.
+        height: optional(u32),
+        /// How long a recording lasts, in milliseconds.
+        duration_ms: optional_number,
+        /// Present, and true, if it has a thumbnail.
+        thumbnail: flag_if_set,
+    }
 }
 
 impl Attachment {

@@ -1,9 +1,7 @@
 //! Members of conversations: roles, joining and leaving, mutes and bans.
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::text_enum;
@@ -35,21 +33,17 @@ text_enum! {
     }
 }
 
-/// One member of a conversation.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Member {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// The member's role.
-    pub role: Role,
-    /// The newest message that it has read.
-    pub read: u64,
-    /// Until when the member is muted, in milliseconds since the Unix epoch; absent if not muted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub muted_until_ms: Option<u64>,
+response! {
+    /// One member of a conversation.
+    pub struct Member {
+        user: id,
+        /// The member's role.
+        role: plain(Role),
+        /// The newest message that it has read.
+        read: number,
+        /// Until when the member is muted, in milliseconds since the Unix epoch; absent if not muted.
+        muted_until_ms: optional_number,
+    }
 }
 
 impl Member {
@@ -61,7 +55,6 @@ impl Member {
 
 request! {
     /// Lists a conversation's members, in the order of their ids.
-    #[derive(Default)]
     pub struct Members {
         conversation: id,
         /// The previous page's `next`.
@@ -73,27 +66,22 @@ request! {
     }
 }
 
-/// A page of a conversation's members.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct MembersPage {
-    /// In the order of their ids.
-    pub members: Vec<Member>,
-    /// Whether there are more.
-    pub more: bool,
-    /// The next page's `after`; null on the last page.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
-    pub next: Option<CompactString>,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// A page of a conversation's members.
+    pub struct MembersPage {
+        /// In the order of their ids.
+        members: plain(Vec<Member>),
+        /// Whether there are more.
+        more: plain(bool),
+        /// The next page's `after`; null on the last page.
+        next: nullable_text,
+        /// The log index that the node had applied.
+        applied: defaulted(u64),
+    }
 }
 
 request! {
     /// Adds members.
-    #[derive(Default)]
     pub struct AddMembers {
         conversation: id,
         members: users,
@@ -102,7 +90,6 @@ request! {
 
 request! {
     /// Removes members.
-    #[derive(Default)]
     pub struct RemoveMembers {
         conversation: id,
         members: users,
@@ -111,7 +98,6 @@ request! {
 
 request! {
     /// Joins a group or channel whose `terms.join` is `anyone`.
-    #[derive(Default)]
     pub struct Join {
         conversation: id,
     }
@@ -119,28 +105,23 @@ request! {
 
 request! {
     /// Ends the user's own membership.
-    #[derive(Default)]
     pub struct Leave {
         conversation: id,
     }
 }
 
-/// The result of a membership change.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct MembersCount {
-    /// How many members the conversation has now.
-    pub members: u64,
-    /// A node that applied this log index shows the change.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// The result of a membership change.
+    pub struct MembersCount {
+        /// How many members the conversation has now.
+        members: number,
+        /// A node that applied this log index shows the change.
+        applied: defaulted(u64),
+    }
 }
 
 request! {
     /// Changes a member's role. A new owner replaces the previous one.
-    #[derive(Default)]
     pub struct SetRole {
         conversation: id,
         user: id,
@@ -161,17 +142,6 @@ request! {
     }
 }
 
-impl Default for Mute {
-    fn default() -> Self {
-        Self {
-            conversation: CompactString::default(),
-            user: CompactString::default(),
-            until_ms: None,
-            on: true,
-        }
-    }
-}
-
 request! {
     /// Bans a user from a conversation, or lifts the ban.
     pub struct Ban {
@@ -179,11 +149,5 @@ request! {
         user: id,
         /// False lifts the ban.
         on: true_by_default,
-    }
-}
-
-impl Default for Ban {
-    fn default() -> Self {
-        Self { conversation: CompactString::default(), user: CompactString::default(), on: true }
     }
 }

@@ -1,17 +1,14 @@
 //! Push tokens and notification preferences.
 
 use compact_str::CompactString;
-use serde::Serialize;
 
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::MAX_PUSH_TOKEN_BYTES;
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
 request! {
     /// Registers the device for push notifications.
-    #[derive(Default)]
     pub struct SetPush {
         /// The device's push token. Omit it to unregister.
         token: optional_text(PushToken, MAX_PUSH_TOKEN_BYTES),
@@ -20,19 +17,15 @@ request! {
     }
 }
 
-/// Turns the notifications of a conversation off or on.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct SetNotifications {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// Whether the user is notified.
-    pub on: bool,
-    /// With `on: false`: still notify of messages that mention the user.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[cfg_attr(feature = "schema", schema(default = false))]
-    pub mentions: bool,
+wire_struct! {
+    /// Turns the notifications of a conversation off or on.
+    pub struct SetNotifications {
+        conversation: id,
+        /// Whether the user is notified.
+        on: plain(bool),
+        /// With `on: false`: still notify of messages that mention the user.
+        mentions: flag,
+    }
 }
 
 impl FromFields for SetNotifications {

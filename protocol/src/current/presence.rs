@@ -10,14 +10,12 @@ use utoipa::ToSchema as _;
 use utoipa::openapi::{ObjectBuilder, Ref};
 
 use super::devices::DeviceKind;
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::size::text;
 
 request! {
     /// Lists the users' connected devices and subscribes to changes.
-    #[derive(Default)]
     pub struct QueryPresence {
         users: users,
     }
@@ -43,17 +41,15 @@ crate::impl_schema!(
     refers to OnlineDevice
 );
 
-/// A device that is connected.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct OnlineDevice {
-    /// The device's id.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub device: CompactString,
-    pub kind: DeviceKind,
-    /// Since when, in milliseconds since the Unix epoch.
-    pub since_ms: u64,
+response! {
+    /// A device that is connected.
+    pub struct OnlineDevice {
+        /// The device's id.
+        device: id,
+        kind: plain(DeviceKind),
+        /// Since when, in milliseconds since the Unix epoch.
+        since_ms: number,
+    }
 }
 
 /// Field names, punctuation and numbers of a device that is online.
@@ -68,35 +64,28 @@ pub fn presence_bound(online: &BTreeMap<CompactString, Vec<OnlineDevice>>) -> us
     online.iter().map(user).sum()
 }
 
-/// A device connected or disconnected.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct PresencePush {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub device: CompactString,
-    pub kind: DeviceKind,
-    /// Whether it is connected now.
-    pub online: bool,
+response! {
+    /// A device connected or disconnected.
+    pub struct PresencePush {
+        user: id,
+        device: id,
+        kind: plain(DeviceKind),
+        /// Whether it is connected now.
+        online: plain(bool),
+    }
 }
 
 request! {
     /// Shows online members that the user is typing.
-    #[derive(Default)]
     pub struct Typing {
         conversation: id,
     }
 }
 
-/// A member is typing.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct TypingPush {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
+response! {
+    /// A member is typing.
+    pub struct TypingPush {
+        conversation: id,
+        user: id,
+    }
 }

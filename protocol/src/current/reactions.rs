@@ -1,66 +1,52 @@
 //! Reactions to messages.
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::MAX_REACTION_BYTES;
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::size::{MEMBER_FIELDS, text};
 
-/// A reaction to a message.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Reaction {
-    /// An emoji, or the application's own word.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub text: CompactString,
-    /// How many members added it.
-    #[cfg_attr(feature = "schema", schema(minimum = 1))]
-    pub count: u32,
-    /// Present, and true, if the reader is one of them.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub mine: bool,
+response! {
+    /// A reaction to a message.
+    pub struct Reaction {
+        /// An emoji, or the application's own word.
+        text: text(String),
+        /// How many members added it.
+        #[cfg_attr(feature = "schema", schema(minimum = 1))]
+        count: plain(u32),
+        /// Present, and true, if the reader is one of them.
+        mine: flag_if_set,
+    }
 }
 
-/// A reaction was added or removed.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Reacted {
-    /// The message's sequence in the conversation.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// An emoji, or the application's own word.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub text: CompactString,
-    /// False if the user removed the reaction.
-    pub on: bool,
-    /// The reaction's new count.
-    pub count: u32,
+response! {
+    /// A reaction was added or removed.
+    pub struct Reacted {
+        /// The message's sequence in the conversation.
+        seq: seq,
+        user: id,
+        /// An emoji, or the application's own word.
+        text: text(String),
+        /// False if the user removed the reaction.
+        on: plain(bool),
+        /// The reaction's new count.
+        count: plain(u32),
+    }
 }
 
-/// Adds or removes a reaction.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct React {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-    /// An emoji, or the application's own word.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::ReactionText))]
-    pub reaction: CompactString,
-    /// False removes the reaction.
-    #[cfg_attr(feature = "schema", schema(required = false, default = true))]
-    pub on: bool,
+wire_struct! {
+    /// Adds or removes a reaction.
+    pub struct React {
+        conversation: id,
+        /// The message.
+        seq: seq,
+        /// An emoji, or the application's own word.
+        reaction: text(schema::ReactionText),
+        /// False removes the reaction.
+        on: true_by_default,
+    }
 }
 
 impl FromFields for React {
@@ -75,20 +61,8 @@ impl FromFields for React {
     }
 }
 
-impl Default for React {
-    fn default() -> Self {
-        Self {
-            conversation: CompactString::default(),
-            seq: 0,
-            reaction: CompactString::default(),
-            on: true,
-        }
-    }
-}
-
 request! {
     /// Lists who reacts to a message, in the order of their ids.
-    #[derive(Default)]
     pub struct Reactions {
         conversation: id,
         /// The message.
@@ -102,34 +76,27 @@ request! {
     }
 }
 
-/// A page of a message's reactions, by user.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ReactionsPage {
-    /// In the order of their ids.
-    pub reactions: Vec<Reacting>,
-    /// Whether there are more.
-    pub more: bool,
-    /// The next page's `after`; null on the last page.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
-    pub next: Option<CompactString>,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// A page of a message's reactions, by user.
+    pub struct ReactionsPage {
+        /// In the order of their ids.
+        reactions: plain(Vec<Reacting>),
+        /// Whether there are more.
+        more: plain(bool),
+        /// The next page's `after`; null on the last page.
+        next: nullable_text,
+        /// The log index that the node had applied.
+        applied: defaulted(u64),
+    }
 }
 
-/// One member's reactions to a message.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Reacting {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// The reactions.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
-    pub texts: Vec<CompactString>,
+response! {
+    /// One member's reactions to a message.
+    pub struct Reacting {
+        user: id,
+        /// The reactions.
+        texts: described((Vec<CompactString>) as Vec<String>),
+    }
 }
 
 impl Reacting {

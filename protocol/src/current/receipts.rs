@@ -1,31 +1,25 @@
 //! Read positions, unread counts, and who has read a message.
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use crate::current::conversations::Label;
 use crate::wire::limits::{MAX_ID_BYTES, MAX_PAGE};
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::size::MAX_PAGE_BYTES;
 
-/// How far a user has read a conversation.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ReadMarker {
-    /// Who read.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// The newest message that was read.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
+response! {
+    /// How far a user has read a conversation.
+    pub struct ReadMarker {
+        /// Who read.
+        user: id,
+        /// The newest message that was read.
+        seq: seq,
+    }
 }
 
 request! {
     /// Moves the user's read marker.
-    #[derive(Default)]
     pub struct MarkRead {
         conversation: id,
         /// The newest message that was read.
@@ -33,22 +27,19 @@ request! {
     }
 }
 
-/// The user's read marker.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ReadMark {
-    /// The newest message that the user has read. It never decreases.
-    pub seq: u64,
-    /// A node that applied this log index shows the marker.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// The user's read marker.
+    pub struct ReadMark {
+        /// The newest message that the user has read. It never decreases.
+        seq: number,
+        /// A node that applied this log index shows the marker.
+        applied: defaulted(u64),
+    }
 }
 
 request! {
     /// Reads the user's total unread count.
-    #[derive(Copy, Default)]
+    #[derive(Copy)]
     pub struct Unread {
         /// A log index that the node must apply before it responds.
         applied: optional_number,
@@ -59,22 +50,19 @@ request! {
     }
 }
 
-/// The user's total unread count.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct UnreadCount {
-    /// Messages, in all conversations that are not hidden. One that is marked as unread counts as at least 1.
-    pub unread: u64,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// The user's total unread count.
+    #[derive(Copy)]
+    pub struct UnreadCount {
+        /// Messages, in all conversations that are not hidden. One that is marked as unread counts as at least 1.
+        unread: number,
+        /// The log index that the node had applied.
+        applied: defaulted(u64),
+    }
 }
 
 request! {
     /// Lists the members who have read a message, or those who have not.
-    #[derive(Default)]
     pub struct Readers {
         conversation: id,
         /// The message.
@@ -90,27 +78,22 @@ request! {
     }
 }
 
-/// A page of a message's readers or non-readers. Its sender and later members are neither.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ReadersPage {
-    /// How many members have read the message.
-    pub read_count: u64,
-    /// How many have not.
-    pub unread_count: u64,
-    /// In the order of their IDs.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
-    pub users: Vec<CompactString>,
-    /// Whether there are more.
-    pub more: bool,
-    /// The next page's `after`; null on the last page.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
-    pub next: Option<CompactString>,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// A page of a message's readers or non-readers. Its sender and later members are neither.
+    pub struct ReadersPage {
+        /// How many members have read the message.
+        read_count: number,
+        /// How many have not.
+        unread_count: number,
+        /// In the order of their IDs.
+        users: described((Vec<CompactString>) as Vec<String>),
+        /// Whether there are more.
+        more: plain(bool),
+        /// The next page's `after`; null on the last page.
+        next: nullable_text,
+        /// The log index that the node had applied.
+        applied: defaulted(u64),
+    }
 }
 
 // A full page fits in a frame, even if JSON escapes every byte.

@@ -1,10 +1,8 @@
 //! Contacts, blocks, and names for other users.
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use crate::wire::limits::{MAX_GREETING_BYTES, MAX_NAME_BYTES};
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::text_enum;
@@ -23,29 +21,20 @@ text_enum! {
     }
 }
 
-/// The user's relation to another user.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Relation {
-    /// The other user.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// `asked`: the user sent a contact request. `asks`: the other user did. `yes`: they are contacts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub contact: Option<Contact>,
-    /// The text of the contact request.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub text: Option<CompactString>,
-    /// The user's own name for the other.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Name))]
-    pub remark: Option<CompactString>,
-    /// Present, and true, if the user blocks the other.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub blocked: bool,
+response! {
+    /// The user's relation to another user.
+    pub struct Relation {
+        /// The other user.
+        user: id,
+        /// `asked`: the user sent a contact request. `asks`: the other user did. `yes`: they are contacts.
+        contact: optional(Contact),
+        /// The text of the contact request.
+        text: text_if_set(String),
+        /// The user's own name for the other.
+        remark: text_if_set(schema::Name),
+        /// Present, and true, if the user blocks the other.
+        blocked: flag_if_set,
+    }
 }
 
 impl Relation {
@@ -60,7 +49,6 @@ impl Relation {
 
 request! {
     /// Changes the user's relation to another user. Omitted fields stay; an empty string clears one.
-    #[derive(Default)]
     pub struct SetRelation {
         /// The other user.
         user: id,
@@ -77,7 +65,6 @@ request! {
 
 request! {
     /// Lists the user's relations, in the order of the others' ids.
-    #[derive(Default)]
     pub struct Relations {
         /// The previous page's `next`.
         after: page_cursor,
@@ -88,22 +75,18 @@ request! {
     }
 }
 
-/// A page of the user's relations.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct RelationsPage {
-    /// In the order of the others' ids.
-    pub relations: Vec<Relation>,
-    /// Whether there are more.
-    pub more: bool,
-    /// The next page's `after`; null on the last page.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
-    pub next: Option<CompactString>,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// A page of the user's relations.
+    pub struct RelationsPage {
+        /// In the order of the others' ids.
+        relations: plain(Vec<Relation>),
+        /// Whether there are more.
+        more: plain(bool),
+        /// The next page's `after`; null on the last page.
+        next: nullable_text,
+        /// The log index that the node had applied.
+        applied: defaulted(u64),
+    }
 }
 
 /// Field names, punctuation and numbers of a relation.

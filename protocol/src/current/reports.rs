@@ -1,39 +1,27 @@
 //! Reports of messages and users to the moderators.
 
 use compact_str::CompactString;
-use serde::Serialize;
 
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::{MAX_BODY_BYTES, MAX_REASON_BYTES};
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
-/// Reports a `user`, or the message that `conversation` and `seq` name.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Report {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: Option<CompactString>,
-    /// The message's conversation.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: Option<CompactString>,
-    /// The message.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: Option<u64>,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Reason, required = false))]
-    pub reason: CompactString,
-    /// The message's sender. It is used only if `until_delivered` retention has removed the message.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub sender: Option<CompactString>,
-    /// The text as the reporter saw it. Moderators get it, marked as unverified, if the message has changed or is gone.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Text))]
-    pub text: Option<CompactString>,
+wire_struct! {
+    /// Reports a `user`, or the message that `conversation` and `seq` name.
+    pub struct Report {
+        user: optional_id,
+        /// The message's conversation.
+        conversation: optional_id,
+        /// The message.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        seq: described((Option<u64>) as schema::Seq),
+        reason: described((CompactString) as schema::Reason, required = false),
+        /// The message's sender. It is used only if `until_delivered` retention has removed the message.
+        sender: optional_id,
+        /// The text as the reporter saw it. Moderators get it, marked as unverified, if the message has changed or is gone.
+        text: text_if_set(schema::Text),
+    }
 }
 
 impl FromFields for Report {

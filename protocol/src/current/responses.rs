@@ -3,15 +3,13 @@
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// The operation took effect.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Done {
-    /// A node that applied this log index shows the effect.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// The operation took effect.
+    #[derive(Copy)]
+    pub struct Done {
+        /// A node that applied this log index shows the effect.
+        applied: defaulted(u64),
+    }
 }
 
 /// A response without fields. Any value decodes as one.

@@ -101,16 +101,14 @@ crate::impl_schema!(
         )
 );
 
-/// Changes a conversation's retention, including for existing messages. A user of a direct conversation shortens it only for
-/// later ones.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct SetRetention {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The new retention.
-    pub retention: Retention,
+wire_struct! {
+    /// Changes a conversation's retention, including for existing messages. A user of a direct conversation shortens it only for
+    /// later ones.
+    pub struct SetRetention {
+        conversation: id,
+        /// The new retention.
+        retention: plain(Retention),
+    }
 }
 
 impl FromFields for SetRetention {

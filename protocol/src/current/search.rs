@@ -1,7 +1,6 @@
 //! Full-text search.
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use super::messages::Message;
 use crate::wire::fields::{Fields, FromFields, Refusal};
@@ -10,42 +9,27 @@ use crate::wire::limits::{MAX_SEARCH_BYTES, MAX_SEARCH_CURSOR_BYTES};
 use crate::wire::schema;
 use crate::wire::size::text;
 
-/// Finds messages by their text and the names of their files, newest first.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Search {
-    /// Terms that must all occur. Quotes mark a phrase, and a trailing `*` a prefix.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::SearchText))]
-    pub text: String,
-    /// Only in this conversation.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: Option<CompactString>,
-    /// Only messages of this sender.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub sender: Option<CompactString>,
-    /// Only messages sent at or after this time, in milliseconds since the Unix epoch.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub from_ms: Option<u64>,
-    /// Only messages sent at or before this time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub to_ms: Option<u64>,
-    /// The previous page's `next`, from any node.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::SearchCursor))]
-    pub after: Option<CompactString>,
-    /// The most hits wanted. A page may be shorter, even empty, with `more`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::SearchLimit))]
-    pub limit: Option<u32>,
-    /// A log index that the result must reflect.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub applied: Option<u64>,
+wire_struct! {
+    /// Finds messages by their text and the names of their files, newest first.
+    pub struct Search {
+        /// Terms that must all occur. Quotes mark a phrase, and a trailing `*` a prefix.
+        text: described((String) as schema::SearchText),
+        /// Only in this conversation.
+        conversation: optional_id,
+        /// Only messages of this sender.
+        sender: optional_id,
+        /// Only messages sent at or after this time, in milliseconds since the Unix epoch.
+        from_ms: optional_number,
+        /// Only messages sent at or before this time.
+        to_ms: optional_number,
+        /// The previous page's `next`, from any node.
+        after: text_if_set(schema::SearchCursor),
+        /// The most hits wanted. A page may be shorter, even empty, with `more`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        limit: described((Option<u32>) as schema::SearchLimit),
+        /// A log index that the result must reflect.
+        applied: optional_number,
+    }
 }
 
 impl Search {
@@ -74,40 +58,34 @@ impl FromFields for Search {
     }
 }
 
-/// A page of the messages that a search found.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct SearchPage {
-    /// The newest first.
-    pub hits: Vec<SearchHit>,
-    /// Whether there may be more.
-    pub more: bool,
-    /// The next page's `after`; present exactly if `more` is true.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::SearchCursor))]
-    pub next: Option<CompactString>,
-    /// False if the node's index is being built or is behind, so that matching messages may be missing.
-    pub complete: bool,
-    /// The log index that the node had applied.
-    pub applied: u64,
+response! {
+    /// A page of the messages that a search found.
+    pub struct SearchPage {
+        /// The newest first.
+        hits: plain(Vec<SearchHit>),
+        /// Whether there may be more.
+        more: plain(bool),
+        /// The next page's `after`; present exactly if `more` is true.
+        next: text_if_set(schema::SearchCursor),
+        /// False if the node's index is being built or is behind, so that matching messages may be missing.
+        complete: plain(bool),
+        /// The log index that the node had applied.
+        applied: number,
+    }
 }
 
-/// A message that a search found.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct SearchHit {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message, as `history` shows it.
-    pub message: Message,
-    /// What matched in its body; empty if only file names did.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Ranges))]
-    pub ranges: Vec<(u32, u32)>,
-    /// Its files whose names matched.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub files: Vec<FileHit>,
+response! {
+    /// A message that a search found.
+    pub struct SearchHit {
+        conversation: id,
+        /// The message, as `history` shows it.
+        message: plain(Message),
+        /// What matched in its body; empty if only file names did.
+        ranges: described((Vec<(u32, u32)>) as schema::Ranges),
+        /// Its files whose names matched.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        files: plain(Vec<FileHit>),
+    }
 }
 
 impl SearchHit {
@@ -128,14 +106,12 @@ impl SearchHit {
     }
 }
 
-/// A file whose name matched.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct FileHit {
-    /// Its position in the message's `files`, from 0.
-    pub index: u32,
-    /// What matched in its name.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Ranges))]
-    pub ranges: Vec<(u32, u32)>,
+response! {
+    /// A file whose name matched.
+    pub struct FileHit {
+        /// Its position in the message's `files`, from 0.
+        index: plain(u32),
+        /// What matched in its name.
+        ranges: described((Vec<(u32, u32)>) as schema::Ranges),
+    }
 }

@@ -3,33 +3,25 @@
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::{MAX_BODY_BYTES, MAX_SIGNAL_BYTES};
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
-/// Pushes a signal to the other connected devices of a conversation's members. It is not stored.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Signal {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The application's own name for this kind of signal.
-    #[serde(rename = "type")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub kind: CompactString,
-    /// The application's own data.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::SignalData, required = false))]
-    pub data: BTreeMap<CompactString, CompactString>,
-    /// The only member who gets it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub to: Option<CompactString>,
+wire_struct! {
+    /// Pushes a signal to the other connected devices of a conversation's members. It is not stored.
+    pub struct Signal {
+        conversation: id,
+        /// The application's own name for this kind of signal.
+        #[serde(rename = "type")]
+        kind: described((CompactString) as schema::Id),
+        /// The application's own data.
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        data: described((BTreeMap<CompactString, CompactString>) as schema::SignalData, required = false),
+        /// The only member who gets it.
+        to: optional_id,
+    }
 }
 
 impl FromFields for Signal {
@@ -37,53 +29,41 @@ impl FromFields for Signal {
         Ok(Self {
             conversation: f.id("conversation")?,
             kind: f.id("type")?,
-            data: f.optional_texts("data", MAX_SIGNAL_BYTES)?.unwrap_or_default(),
+            data: f.texts("data", MAX_SIGNAL_BYTES)?,
             to: f.optional_id("to")?,
         })
     }
 }
 
-/// A member sent a signal.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct SignalPush {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// From which device; absent if a backend sent it for the user.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub device: Option<CompactString>,
-    /// The application's own name for this kind of signal.
-    #[serde(rename = "type")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub kind: CompactString,
-    /// The application's own data.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::SignalData))]
-    pub data: BTreeMap<CompactString, CompactString>,
+response! {
+    /// A member sent a signal.
+    pub struct SignalPush {
+        conversation: id,
+        user: id,
+        /// From which device; absent if a backend sent it for the user.
+        device: optional_id,
+        /// The application's own name for this kind of signal.
+        #[serde(rename = "type")]
+        kind: described((CompactString) as schema::Id),
+        /// The application's own data.
+        data: described((BTreeMap<CompactString, CompactString>) as schema::SignalData),
+    }
 }
 
-/// A piece of a streaming message's text. An empty one keeps the message from being marked as interrupted.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = Piece))]
-#[non_exhaustive]
-pub struct Append {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-    /// Where the piece begins in the whole text, in bytes of UTF-8. That text begins with the body that was sent.
-    pub offset: u64,
-    /// The piece.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Text))]
-    pub body: String,
-    /// In a message that streams again: its `edited_at_ms`, which is the `at_ms` of the edit that restarted it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub edited_at_ms: Option<u64>,
+response! {
+    /// A piece of a streaming message's text. An empty one keeps the message from being marked as interrupted.
+    #[cfg_attr(feature = "schema", schema(as = Piece))]
+    pub struct Append {
+        conversation: id,
+        /// The message.
+        seq: seq,
+        /// Where the piece begins in the whole text, in bytes of UTF-8. That text begins with the body that was sent.
+        offset: number,
+        /// The piece.
+        body: described((String) as schema::Text),
+        /// In a message that streams again: its `edited_at_ms`, which is the `at_ms` of the edit that restarted it.
+        edited_at_ms: optional_number,
+    }
 }
 
 impl FromFields for Append {
@@ -98,18 +78,17 @@ impl FromFields for Append {
     }
 }
 
-/// How much of a streaming message's text the node has.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Appended {
-    /// Its length in bytes: the next piece's `offset`.
-    pub offset: u64,
+response! {
+    /// How much of a streaming message's text the node has.
+    #[derive(Copy)]
+    pub struct Appended {
+        /// Its length in bytes: the next piece's `offset`.
+        offset: number,
+    }
 }
 
 request! {
     /// Reads the text that a streaming message has so far.
-    #[derive(Default)]
     pub struct Partial {
         conversation: id,
         /// The message.
@@ -117,16 +96,13 @@ request! {
     }
 }
 
-/// The text of a message so far.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct PartialText {
-    pub body: String,
-    /// Whether more may follow.
-    pub streaming: bool,
-    /// While the message streams again: its `edited_at_ms`, as in each of its pieces.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub edited_at_ms: Option<u64>,
+response! {
+    /// The text of a message so far.
+    pub struct PartialText {
+        body: plain(String),
+        /// Whether more may follow.
+        streaming: plain(bool),
+        /// While the message streams again: its `edited_at_ms`, as in each of its pieces.
+        edited_at_ms: optional_number,
+    }
 }

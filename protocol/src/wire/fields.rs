@@ -138,6 +138,15 @@ impl<'de> Fields<'de> {
         self.sized_texts(name, max, |key, text| key.len() + text.len())
     }
 
+    /// Like [`Self::optional_texts`], but empty if the field is absent.
+    pub(crate) fn texts(
+        &mut self,
+        name: &str,
+        max: usize,
+    ) -> Result<BTreeMap<CompactString, CompactString>, Refusal> {
+        Ok(self.optional_texts(name, max)?.unwrap_or_default())
+    }
+
     /// A message's optional `data`.
     pub(crate) fn message_data(
         &mut self,

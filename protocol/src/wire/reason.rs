@@ -75,17 +75,12 @@ reasons! {
     WrongSignature = "wrong_signature";
 }
 
-/// The values that belong to an error's reason.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ReasonValues {
-    /// With `limit_reached`: the limit's name, such as `user_bytes_per_day`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub limit: Option<String>,
-    /// With `file_too_large`: the maximum length of a file.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub max_bytes: Option<u64>,
+response! {
+    /// The values that belong to an error's reason.
+    pub struct ReasonValues {
+        /// With `limit_reached`: the limit's name, such as `user_bytes_per_day`.
+        limit: optional(String),
+        /// With `file_too_large`: the maximum length of a file.
+        max_bytes: optional_number,
+    }
 }

@@ -33,13 +33,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use jsonwebtoken::errors::{Error as JwtError, ErrorKind};
 use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation};
 use parking_lot::RwLock;
+use quick_cache::sync::Cache;
 use roost_cluster::host::unix_ms;
 use roost_protocol::limits::MAX_TOKEN_BYTES;
 use roost_storage::limits::MAX_ID_BYTES;
 use roost_storage::model::{DeviceId, UserId};
 use zeroize::Zeroizing;
 
-use self::checked::{Checked, Fingerprint, VerifiedToken};
+use self::checked::{Fingerprint, VerifiedToken};
 use self::claims::{Claims, Seconds};
 use self::credential::Holder;
 use self::others::{Others, Owner};
@@ -128,7 +129,8 @@ pub struct Verifier {
     /// The most that tokens of the application's keys may do.
     applications: Rights,
     providers: ProviderRules,
-    checked: Checked,
+    /// Verified tokens. Their times and keys are rechecked on every use.
+    checked: Cache<Fingerprint, Arc<VerifiedToken>>,
     withdrawals: AtomicU64,
 }
 
@@ -141,7 +143,7 @@ impl Default for Verifier {
             audiences: vec![AUDIENCE.to_owned()],
             applications: Rights::Admin,
             providers: ProviderRules::default(),
-            checked: Checked::default(),
+            checked: Cache::new(checked::CAPACITY),
             withdrawals: AtomicU64::new(0),
         }
     }
@@ -338,7 +340,7 @@ impl Verifier {
             keys.push(proven.key);
         }
         if is_new && identity.rights > Rights::User {
-            self.checked.keep(fingerprint, proven);
+            self.checked.insert(fingerprint, proven);
         }
         let scopes = scopes.map(Box::new);
         Ok(Credential {

@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep};
 use super::{
     MAX_ROUND_INTERVAL, POLL_INTERVAL, ScheduledBackups, destination, holds, refused, round,
 };
+use crate::needs::Core;
 use crate::needs::settings::change::change;
 use crate::needs::settings::{keep, read, stored};
 
@@ -75,11 +76,7 @@ impl Lane {
     }
 
     /// Its backlog at a schedule's destination. A restored cluster does not take over the old one's.
-    pub(super) fn backlog(
-        self,
-        service: &ScheduledBackups,
-        schedule: &Schedule,
-    ) -> Option<Backlog> {
+    pub(super) fn backlog(self, service: &Core, schedule: &Schedule) -> Option<Backlog> {
         let (backlog, record): (Backlog, Record) = (
             stored(service, &self.metadata_key()).ok()??,
             // `about()` returns the metadata key under which a type is stored.
@@ -92,7 +89,7 @@ impl Lane {
     /// Adds a backup, and gives the job a moment to complete it.
     pub(super) async fn add(
         self,
-        service: &ScheduledBackups,
+        service: &Core,
         schedule: &Schedule,
         mut new: Backlog,
     ) -> anyhow::Result<()> {
@@ -111,11 +108,7 @@ impl Lane {
         Ok(())
     }
 
-    async fn edit(
-        self,
-        service: &ScheduledBackups,
-        edit: impl Fn(&mut Option<Backlog>),
-    ) -> anyhow::Result<()> {
+    async fn edit(self, service: &Core, edit: impl Fn(&mut Option<Backlog>)) -> anyhow::Result<()> {
         let edited = change(service, self.metadata_key(), |backlog| {
             edit(backlog);
             Ok::<_, ErrorBody>(())
@@ -131,7 +124,7 @@ impl Lane {
         service.jobs.spawn(job, (self, service.clone()), |(lane, it)| lane.run(it).boxed());
     }
 
-    async fn run(self, service: &ScheduledBackups) {
+    async fn run(self, service: &Core) {
         let active = || {
             stored::<Schedule>(service, &schedule_key())
                 .ok()
@@ -184,14 +177,14 @@ impl Lane {
     }
 
     /// Keeps the files of the newest full backup. The [log's hold](holds::update_log_hold) is the scheduler's.
-    async fn renew_hold(self, service: &ScheduledBackups, schedule: &Schedule) {
+    async fn renew_hold(self, service: &Core, schedule: &Schedule) {
         loop {
             sleep(holds::RENEW_INTERVAL).await;
             self.hold(service, schedule).await;
         }
     }
 
-    async fn hold(self, service: &ScheduledBackups, schedule: &Schedule) {
+    async fn hold(self, service: &Core, schedule: &Schedule) {
         if let Some(it) =
             self.backlog(service, schedule).filter(|it| self == Self::Full && it.lacks_files)
         {
@@ -202,7 +195,7 @@ impl Lane {
 
     async fn copy_and_prune(
         self,
-        service: &ScheduledBackups,
+        service: &Core,
         schedule: &Schedule,
         backlog: &Backlog,
     ) -> anyhow::Result<()> {
@@ -237,7 +230,7 @@ impl Lane {
     /// Returns whether none of the newest backup's files was deleted before it was copied.
     async fn copy(
         self,
-        service: &ScheduledBackups,
+        service: &Core,
         schedule: &Schedule,
         location: &Location,
         newest: &Name,
@@ -274,7 +267,7 @@ impl Lane {
 
 /// Removes the schedule's oldest chains, by the schedule and the files as they are now. Only complete backups count as kept.
 async fn prune(
-    service: &ScheduledBackups,
+    service: &Core,
     schedule: &Schedule,
     location: &Location,
     new: &Name,

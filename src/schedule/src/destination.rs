@@ -10,19 +10,16 @@ use roost_protocol::ErrorBody;
 use roost_storage::files::bucket::Destination;
 use tokio::time::timeout;
 
+use super::refused;
 use super::round::update;
-use super::{ScheduledBackups, refused};
+use crate::needs::Core;
 use crate::needs::settings::read;
 
 /// The test has to end within the request.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Refuses a schedule that cannot work on this node. Turning encryption on makes a key if there is none.
-pub(crate) async fn admit(
-    service: &ScheduledBackups,
-    old: &Schedule,
-    new: &Schedule,
-) -> anyhow::Result<()> {
+pub(crate) async fn admit(service: &Core, old: &Schedule, new: &Schedule) -> anyhow::Result<()> {
     if new.paused.is_none() {
         check_files(service, new).await?;
     }
@@ -60,7 +57,7 @@ pub(crate) async fn admit(
 }
 
 /// This node's key, if it is the schedule's: nobody could restore a chain that is encrypted with several.
-pub(super) fn key(service: &ScheduledBackups, record: &Record) -> anyhow::Result<Key> {
+pub(super) fn key(service: &Core, record: &Record) -> anyhow::Result<Key> {
     let file = keys_folder(service)?.join(KEY_FILE);
     let fix = || format!("copy the schedule's {KEY_FILE} to node {}", service.cluster().node_id());
     let key = Key::read(&file).with_context(fix)?;
@@ -70,12 +67,12 @@ pub(super) fn key(service: &ScheduledBackups, record: &Record) -> anyhow::Result
     Ok(key)
 }
 
-pub(super) fn keys_folder(service: &ScheduledBackups) -> anyhow::Result<&Path> {
+pub(super) fn keys_folder(service: &Core) -> anyhow::Result<&Path> {
     service.options.keys.as_deref().context("this node has no key folder")
 }
 
 /// The folder for temporary files.
-pub(super) fn temp_folder(service: &ScheduledBackups) -> anyhow::Result<PathBuf> {
+pub(super) fn temp_folder(service: &Core) -> anyhow::Result<PathBuf> {
     Ok(service
         .options
         .data
@@ -84,38 +81,30 @@ pub(super) fn temp_folder(service: &ScheduledBackups) -> anyhow::Result<PathBuf>
         .join(crate::needs::BACKUP_DRAFTS))
 }
 
-pub(super) fn location(service: &ScheduledBackups, to: &str) -> anyhow::Result<Location> {
+pub(super) fn location(service: &Core, to: &str) -> anyhow::Result<Location> {
     Ok(with_space_guard(service, Location::parse(to)?))
 }
 
 /// Wraps a destination so that it leaves this node disk space for sends.
-pub(super) fn with_space_guard(service: &ScheduledBackups, location: Location) -> Location {
+pub(super) fn with_space_guard(service: &Core, location: Location) -> Location {
     let Some(data) = &service.options.data else { return location };
     let by_default = || DiskLimits { data: data.clone(), max_disk: None, min_free: None }.measure();
     location.beside_node(data, service.cluster().disk_usage().unwrap_or_else(by_default))
 }
 
 /// The bucket that files move to, while it is used.
-pub(super) async fn file_bucket(
-    service: &ScheduledBackups,
-) -> Result<Option<Destination>, ErrorBody> {
+pub(super) async fn file_bucket(service: &Core) -> Result<Option<Destination>, ErrorBody> {
     let state = service.reads.view(|view| view.bucket()).await?;
     Ok(state.destination.clone().filter(|_| state.is_on || state.in_bucket().files > 0))
 }
 
 /// Refuses a schedule under which the bucket's files must not be copied.
-pub(super) async fn check_files(
-    service: &ScheduledBackups,
-    schedule: &Schedule,
-) -> anyhow::Result<()> {
+pub(super) async fn check_files(service: &Core, schedule: &Schedule) -> anyhow::Result<()> {
     file_bucket(service).await.map_err(refused)?.map_or(Ok(()), |at| check_pair(schedule, &at))
 }
 
 /// Refuses a bucket whose files the running schedule must not copy.
-pub(crate) async fn admit_bucket(
-    service: &ScheduledBackups,
-    at: &Destination,
-) -> anyhow::Result<()> {
+pub(crate) async fn admit_bucket(service: &Core, at: &Destination) -> anyhow::Result<()> {
     let schedule = read::<Schedule>(service, schedule_key()).await.map_err(refused)?;
     schedule.filter(|it| it.paused.is_none()).map_or(Ok(()), |it| check_pair(&it, at))
 }

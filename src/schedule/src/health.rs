@@ -9,6 +9,7 @@ use roost_storage::webhooks::PAUSED_BY_RESTORE;
 
 use super::ScheduledBackups;
 use super::backlog::Lane;
+use crate::needs::Core;
 use crate::needs::settings::stored;
 
 /// A backup is overdue this long after twice the schedule's interval, and its files this long after it was saved.
@@ -25,7 +26,7 @@ pub(super) async fn follow(service: &ScheduledBackups) {
 }
 
 /// `None` without a schedule, or while the store can't be read.
-pub(crate) fn health(service: &ScheduledBackups) -> Option<BackupHealth> {
+pub(crate) fn health(service: &Core) -> Option<BackupHealth> {
     let schedule: Schedule = stored(service, &schedule_key()).ok()??;
     // `about()` returns the metadata key under which a type is stored.
     let record: Option<Record> = stored(service, &Record::about()).ok()?;
@@ -52,7 +53,7 @@ pub(crate) fn health(service: &ScheduledBackups) -> Option<BackupHealth> {
 }
 
 /// The warning while the schedule is paused, or the newest backup still lacks files.
-pub(crate) fn warning(service: &ScheduledBackups) -> Option<Warning> {
+pub(crate) fn warning(service: &Core) -> Option<Warning> {
     let BackupHealth { state, reason, .. } = health(service)?;
     match (state, reason?) {
         (BackupState::Pending, why) => Some(Warning::new(

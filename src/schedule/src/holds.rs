@@ -17,6 +17,7 @@ use roost_storage::parts::PartName;
 use super::backlog::Lane;
 use crate::ScheduledBackups;
 use crate::needs::Admin;
+use crate::needs::Core;
 use crate::needs::errors::{bad_request, error, submit_error};
 use crate::needs::settings::read;
 
@@ -84,14 +85,14 @@ pub(super) fn found(read: Result<Bytes, FileError>) -> Result<Fetched, ErrorBody
 }
 
 /// Commits a hold and applies it here.
-async fn commit(service: &ScheduledBackups, hold: FileCommand) -> Result<(), ErrorBody> {
+async fn commit(service: &Core, hold: FileCommand) -> Result<(), ErrorBody> {
     let done = service.propose(Command::File(hold), service.deadline()).await;
     service.reads.wait(done.map_err(|why| submit_error(&why))?.index, service.deadline()).await
 }
 
 /// Sets or ends the hold of a running backup. A cluster without files needs none.
 pub(super) async fn set_running(
-    service: &ScheduledBackups,
+    service: &Core,
     id: u32,
     hold: Option<BackupHold>,
 ) -> Result<(), ErrorBody> {
@@ -116,12 +117,12 @@ fn log_hold(saved: u64, log_ms: u64, age_ms: u64) -> FileCommand {
 }
 
 /// Holds the files from now on, before the full backup that starts a chain.
-pub(super) async fn begin_log(service: &ScheduledBackups, log_ms: u64) -> Result<(), ErrorBody> {
+pub(super) async fn begin_log(service: &Core, log_ms: u64) -> Result<(), ErrorBody> {
     commit(service, log_hold(service.cluster().applied(), log_ms, 0)).await
 }
 
 /// Whether deleted files take so much disk space that they should not wait for the log's interval.
-pub(super) async fn holds_too_much_space(service: &ScheduledBackups) -> bool {
+pub(super) async fn holds_too_much_space(service: &Core) -> bool {
     let stored = service.cluster().file_status().bytes;
     let is_too_much = service.reads.view(move |view| {
         let charged = view
@@ -136,7 +137,7 @@ pub(super) async fn holds_too_much_space(service: &ScheduledBackups) -> bool {
 
 /// Moves the log's hold up to what is saved. Ends it with the schedule, or if that has been stalled for too long.
 pub(super) async fn update_log_hold(
-    service: &ScheduledBackups,
+    service: &Core,
     schedule: &Schedule,
     stalled_for: Duration,
 ) -> Result<(), ErrorBody> {
@@ -151,7 +152,7 @@ pub(super) async fn update_log_hold(
 }
 
 async fn log_hold_update(
-    service: &ScheduledBackups,
+    service: &Core,
     observed_schedule: &Schedule,
     stalled_for: Duration,
 ) -> Result<Option<FileCommand>, ErrorBody> {

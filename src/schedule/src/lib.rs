@@ -185,7 +185,7 @@ impl Scheduler {
     }
 
     /// Whether an erasure has begun to wait for the log, which stays until it is saved.
-    fn delays_erasure(&mut self, service: &ScheduledBackups) -> bool {
+    fn delays_erasure(&mut self, service: &Core) -> bool {
         let status = service.cluster().erasure();
         let pass = (status.erased_before_ms, status.setting.requested_ms);
         status.wait == Some(ErasureWait::For(Obstacle::Log))
@@ -193,7 +193,7 @@ impl Scheduler {
     }
 
     /// Whether the cluster knows of no recent full backup to this destination.
-    async fn is_due(&self, service: &ScheduledBackups) -> bool {
+    async fn is_due(&self, service: &Core) -> bool {
         // `about()` returns the metadata key under which a type is stored.
         let last = read::<Outcome>(service, Outcome::about()).await.ok().flatten();
         last.is_none_or(|last| {
@@ -247,7 +247,7 @@ impl Scheduler {
     /// Logs and records an outcome; returns whether it is recorded.
     async fn report(
         &self,
-        service: &ScheduledBackups,
+        service: &Core,
         is_incremental: bool,
         at_ms: u64,
         saved: anyhow::Result<Tip>,

@@ -18,6 +18,7 @@ use roost_protocol::ErrorBody;
 use tokio::time::Instant;
 
 use super::{POLL_INTERVAL, ScheduledBackups, destination, refused};
+use crate::needs::Core;
 use crate::needs::files::store::restoring_node;
 use crate::needs::settings::change::change;
 use crate::needs::settings::stored;
@@ -33,7 +34,7 @@ pub(super) fn start(service: &Arc<ScheduledBackups>) {
 }
 
 /// The backups that this node was restored from, while it needs them.
-fn open_restore_source(service: &ScheduledBackups) -> anyhow::Result<Option<Arc<FileReader>>> {
+fn open_restore_source(service: &Core) -> anyhow::Result<Option<Arc<FileReader>>> {
     let Some(source) = service.options.data.as_deref().map_or(Ok(None), FileSource::read)? else {
         return Ok(None);
     };
@@ -136,7 +137,7 @@ async fn finish_restore(service: &ScheduledBackups) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn forget_node(service: &ScheduledBackups, node: NodeId) -> Result<(), ErrorBody> {
+async fn forget_node(service: &Core, node: NodeId) -> Result<(), ErrorBody> {
     if restoring_node(service) != Some(node) {
         return Ok(());
     }
@@ -146,7 +147,7 @@ async fn forget_node(service: &ScheduledBackups, node: NodeId) -> Result<(), Err
 
 /// Clears the restore record of a removed node. Called after a repair, which has fetched or reported everything that
 /// node left unfinished.
-pub(crate) async fn forget_removed_node(service: &ScheduledBackups) -> Result<(), ErrorBody> {
+pub(crate) async fn forget_removed_node(service: &Core) -> Result<(), ErrorBody> {
     match restoring_node(service).filter(|it| !service.cluster().status().nodes.contains_key(it)) {
         Some(node) => forget_node(service, node).await,
         None => Ok(()),
@@ -172,11 +173,11 @@ pub(crate) fn warning(service: &ScheduledBackups) -> Option<Warning> {
     })
 }
 
-fn key(service: &ScheduledBackups) -> anyhow::Result<Key> {
+fn key(service: &Core) -> anyhow::Result<Key> {
     Key::read(&destination::keys_folder(service)?.join(KEY_FILE))
 }
 
-fn scheduled_source(service: &ScheduledBackups) -> Option<FileSource> {
+fn scheduled_source(service: &Core) -> Option<FileSource> {
     let to = stored::<Schedule>(service, &schedule_key()).ok()??.to?;
     // `about()` returns the metadata key under which a type is stored.
     let cluster = stored::<Record>(service, &Record::about()).ok()??.cluster?;

@@ -24,6 +24,7 @@ use tokio::time::Instant;
 
 use super::backlog::{Backlog, Lane};
 use super::{ScheduledBackups, destination, holds, refused};
+use crate::needs::Core;
 use crate::needs::settings::change::change;
 use crate::needs::settings::read;
 
@@ -302,10 +303,7 @@ impl<'a> Round<'a> {
 }
 
 /// Lists the destination. The store then has every entry that this cluster's files there have.
-pub(super) async fn list(
-    service: &ScheduledBackups,
-    location: &Location,
-) -> anyhow::Result<Catalog> {
+pub(super) async fn list(service: &Core, location: &Location) -> anyhow::Result<Catalog> {
     let catalog = tokio::select! {
         catalog = location.catalog() => catalog?,
         why = stopped(service) => return Err(why),
@@ -314,16 +312,13 @@ pub(super) async fn list(
     Ok(catalog)
 }
 
-async fn stopped(service: &ScheduledBackups) -> anyhow::Error {
+async fn stopped(service: &Core) -> anyhow::Error {
     service.stopping().await;
     anyhow!("the node is stopping")
 }
 
 /// Changes the cluster's record.
-pub(super) async fn update(
-    service: &ScheduledBackups,
-    edit: impl Fn(&mut Record),
-) -> anyhow::Result<()> {
+pub(super) async fn update(service: &Core, edit: impl Fn(&mut Record)) -> anyhow::Result<()> {
     let changed = change(service, Record::about(), |record: &mut Option<Record>| {
         edit(record.get_or_insert_default());
         Ok::<_, ErrorBody>(())

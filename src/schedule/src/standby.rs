@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::{ScheduledBackups, destination, round};
+use crate::needs::Core;
 use crate::needs::settings::stored;
 
 /// Precedes a backup key's fingerprint when a peer is asked for it.
@@ -87,7 +88,7 @@ async fn run(service: &ScheduledBackups) {
     }
 }
 
-async fn check(service: &ScheduledBackups, probe: &mut Option<Probe>) -> Option<Vec<Warning>> {
+async fn check(service: &Core, probe: &mut Option<Probe>) -> Option<Vec<Warning>> {
     let schedule = stored::<Schedule>(service, &schedule_key()).ok()?.unwrap_or_default();
     // `about()` returns the metadata key under which a type is stored.
     let record = stored::<Record>(service, &Record::about()).ok()?.unwrap_or_default();
@@ -116,7 +117,7 @@ async fn check(service: &ScheduledBackups, probe: &mut Option<Probe>) -> Option<
 }
 
 /// Fetches the cluster's key if this node has none. Records this node's key if the cluster has none.
-async fn share_key(service: &ScheduledBackups, expected: Option<String>) -> anyhow::Result<()> {
+async fn share_key(service: &Core, expected: Option<String>) -> anyhow::Result<()> {
     let file = destination::keys_folder(service)?.join(KEY_FILE);
     let path = file.clone();
     let own = host::run_blocking(move || path.exists().then(|| Key::read(&path))).await?;
@@ -153,7 +154,7 @@ async fn share_key(service: &ScheduledBackups, expected: Option<String>) -> anyh
 }
 
 async fn check_destination(
-    service: &ScheduledBackups,
+    service: &Core,
     to: String,
     probe: &mut Option<Probe>,
 ) -> Option<Warning> {

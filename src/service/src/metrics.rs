@@ -2,6 +2,7 @@
 //!
 //! Counters are incremented inline; positions and sizes are read from the cluster and the store at scrape time.
 
+mod register;
 mod backups;
 mod certificate;
 mod format;
@@ -20,7 +21,6 @@ use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use roost_api::verdict::Finding;
@@ -34,6 +34,7 @@ use self::jobs::JobMetrics;
 use self::latency::LatencyMetrics;
 use self::outbound_calls::OutboundMetrics;
 use self::recent::RecentCounter;
+use self::register::{Durations, metrics};
 use crate::process::ProcessCollector;
 use crate::timed::TimingsHistogram;
 use crate::webhooks::delivery::{self, lag};
@@ -95,259 +96,102 @@ struct FindingLabels {
     name: String,
 }
 
-/// The edge's counters and gauges.
-#[derive(Debug)]
-pub struct Metrics {
-    registry: Registry,
-    /// The operating system's figures, whose names have no prefix.
-    process: Registry,
-    requests: Family<RequestLabels, Counter>,
-    /// Cached success counters by operation index, since nearly all responses succeed.
-    succeeded: Vec<Counter>,
-    sessions: Family<TransportLabels, Gauge>,
-    opened: Family<TransportLabels, Counter>,
-    http: Family<HttpLabels, Counter>,
-    webhook_lag: Family<WebhookLabels, Gauge64>,
-    webhook_calls: Family<CallLabels, Counter>,
-    filtered: Family<OutcomeLabels, Counter>,
-    filter_seconds: Histogram,
-    /// Items that were pushed.
-    pub pushed_items: Counter,
-    /// Connections that were closed because the client did not read.
-    pub slow_clients: RecentCounter,
-    /// Connections that were refused because there were too many.
-    pub refused: RecentCounter,
-    /// Requests that were refused as `overloaded`.
-    pub(crate) overloaded: RecentCounter,
-    findings: Family<FindingLabels, Gauge64>,
-    devices: Gauge64,
-    stored: Family<KindLabels, Gauge64>,
-    records_read: Counter,
-    position: Family<KindLabels, Gauge64>,
-    bytes: Family<KindLabels, Gauge64>,
-    term: Gauge64,
-    is_leader: Gauge64,
-    clock_wrong: Gauge64,
-    settled_ms: Gauge64,
-    alarm: Gauge64,
-    data_limit: Gauge64,
-    eviction_blocked: Gauge64,
-    jobs: JobMetrics,
-    reached: Family<PeerLabels, Gauge64>,
-    clock_ahead_ms: Family<PeerLabels, Gauge>,
-    peer_lag: Family<PeerLabels, Gauge64>,
-    apply_lag: Gauge64,
-    /// The HTTPS certificate's dates.
-    pub certificate: CertificateMetrics,
-    latency: LatencyMetrics,
-    files: FileMetrics,
-    pub outbound: OutboundMetrics,
-    pub(crate) search: search::SearchMetrics,
-    acknowledged: TimingsHistogram,
-    synced: TimingsHistogram,
-    pub backups: backups::BackupMetrics,
+metrics! {
+    /// The edge's counters and gauges.
+    pub struct Metrics {
+        registry: Registry;
+        /// The operating system's figures, whose names have no prefix.
+        process: Registry;
+        /// Cached success counters by operation index, since nearly all responses succeed.
+        succeeded: Vec<Counter>;
+        /// Requests that were refused as `overloaded`.
+        pub(crate) overloaded: RecentCounter;
+        requests: Family<RequestLabels, Counter> = "requests",
+            "Client requests completed, by operation and result code (ok or an error code)";
+        sessions: Family<TransportLabels, Gauge> = "sessions",
+            "Open client connections, by transport";
+        opened: Family<TransportLabels, Counter> = "connections",
+            "Client connections opened, by transport";
+        http: Family<HttpLabels, Counter> = "http_requests",
+            "HTTP requests completed, by method, route and status";
+        webhook_lag: Family<WebhookLabels, Gauge64> = "webhook_lag_events",
+            "Events not yet delivered to a webhook, by webhook";
+        webhook_calls: Family<CallLabels, Counter> = "webhook_calls",
+            "Webhook requests sent by this node, by webhook and outcome";
+        filtered: Family<OutcomeLabels, Counter> = "filtered",
+            "Messages and edits submitted to the filter, by outcome";
+        filter_seconds: Durations<1_000> = "filter_seconds",
+            "Time that messages and edits waited for the filter, in seconds";
+        /// Items that were pushed.
+        pub pushed_items: Counter = "pushed_items", "Queue items pushed to clients";
+        /// Connections that were closed because the client did not read.
+        pub slow_clients: RecentCounter = "slow_clients",
+            "Connections closed because the client read too slowly";
+        /// Connections that were refused because there were too many.
+        pub refused: RecentCounter = "refused_connections",
+            "Connections refused because a connection limit was reached";
+        findings: Family<FindingLabels, Gauge64> = "finding",
+            "1 for each finding of this node, by its code, its severity as level, and the node and name that it concerns";
+        devices: Gauge64 = "devices", "Devices connected to this node";
+        stored: Family<KindLabels, Gauge64> = "stored", "Records in the store, by kind";
+        records_read: Counter = "records_read",
+            "Records that queries, commands and background jobs read from the store, in memory or on disk";
+        position: Family<KindLabels, Gauge64> = "log_position",
+            "Raft log indexes of this node, such as committed and applied, by kind";
+        bytes: Family<KindLabels, Gauge64> = "store_bytes",
+            "Size of the store in bytes, by tier: dirty and warm in memory, cold on disk";
+        term: Gauge64 = "term", "Current Raft term";
+        is_leader: Gauge64 = "is_leader", "1 if this node is the Raft leader, otherwise 0";
+        clock_wrong: Gauge64 = "clock_wrong",
+            "1 while this node's clock disagrees with a majority of the nodes, or is behind the cluster's log";
+        settled_ms: Gauge64 = "settled_time_ms",
+            "Cluster time up to which expired messages may be deleted from disk, in milliseconds since the Unix epoch";
+        alarm: Gauge64 = "states_differ",
+            "1 once the nodes' state digests differ and no majority can decide which is correct";
+        data_limit: Gauge64 = "data_limit_bytes",
+            "Size in bytes that the data directory may reach before sends are refused";
+        eviction_blocked: Gauge64 = "eviction_blocked",
+            "1 while this node is low on disk space and eviction is enabled but cannot help";
+        jobs: JobMetrics = group;
+        reached: Family<PeerLabels, Gauge64> = "peer_reached",
+            "1 while the peer responds to this node, otherwise 0";
+        clock_ahead_ms: Family<PeerLabels, Gauge> = "peer_clock_ahead_ms",
+            "Last measured offset of the peer's clock from this node's, in milliseconds; positive if the peer is ahead";
+        peer_lag: Family<PeerLabels, Gauge64> = "peer_lag_entries",
+            "Raft log entries not yet replicated to the peer; reported only by the leader";
+        apply_lag: Gauge64 = "apply_lag_entries",
+            "Committed Raft log entries that this node has not applied yet";
+        /// The HTTPS certificate's dates.
+        pub certificate: CertificateMetrics = group;
+        latency: LatencyMetrics = group;
+        files: FileMetrics = group;
+        pub outbound: OutboundMetrics = group;
+        pub(crate) search: search::SearchMetrics = group;
+        acknowledged: TimingsHistogram = "acknowledge_seconds",
+            "Time from submitting a write on this node until its outcome is known, in seconds";
+        synced: TimingsHistogram = "fsync_seconds",
+            "Time to fsync Raft log entries to disk, in seconds";
+        pub backups: backups::BackupMetrics = group;
+    }
 }
 
 impl Metrics {
     /// Creates zeroed metrics for a node with this data directory.
     pub(crate) fn new(data: Option<PathBuf>) -> Self {
-        let mut process = Registry::default();
-        process.register_collector(Box::new(ProcessCollector::new(data)));
-        let requests = Family::default();
-        let mut metrics = Self {
-            registry: Registry::with_prefix("roost"),
-            process,
-            succeeded: RequestKind::ALL
-                .iter()
-                .copied()
-                .map(|kind| succeeded(&requests, kind))
-                .collect(),
-            requests,
-            sessions: Family::default(),
-            opened: Family::default(),
-            http: Family::default(),
-            webhook_lag: Family::default(),
-            webhook_calls: Family::default(),
-            filtered: Family::default(),
-            filter_seconds: Histogram::new(exponential_buckets(0.001, 2.0, 14)),
-            pushed_items: Counter::default(),
-            slow_clients: RecentCounter::default(),
-            refused: RecentCounter::default(),
-            overloaded: RecentCounter::default(),
-            findings: Family::default(),
-            devices: Gauge64::default(),
-            stored: Family::default(),
-            records_read: Counter::default(),
-            position: Family::default(),
-            bytes: Family::default(),
-            term: Gauge64::default(),
-            is_leader: Gauge64::default(),
-            clock_wrong: Gauge64::default(),
-            settled_ms: Gauge64::default(),
-            alarm: Gauge64::default(),
-            data_limit: Gauge64::default(),
-            eviction_blocked: Gauge64::default(),
-            jobs: JobMetrics::default(),
-            reached: Family::default(),
-            clock_ahead_ms: Family::default(),
-            peer_lag: Family::default(),
-            apply_lag: Gauge64::default(),
-            certificate: CertificateMetrics::default(),
-            latency: LatencyMetrics::default(),
-            files: FileMetrics::default(),
-            outbound: OutboundMetrics::default(),
-            search: search::SearchMetrics::default(),
-            acknowledged: TimingsHistogram::default(),
-            synced: TimingsHistogram::default(),
-            backups: backups::BackupMetrics::default(),
-        };
-        metrics.register();
-        metrics
-    }
-
-    fn register(&mut self) {
-        let r = &mut self.registry;
-        r.register(
-            "requests",
-            "Client requests completed, by operation and result code (ok or an error code)",
-            self.requests.clone(),
-        );
-        r.register("sessions", "Open client connections, by transport", self.sessions.clone());
-        r.register("connections", "Client connections opened, by transport", self.opened.clone());
-        r.register(
-            "http_requests",
-            "HTTP requests completed, by method, route and status",
-            self.http.clone(),
-        );
-        r.register(
-            "webhook_lag_events",
-            "Events not yet delivered to a webhook, by webhook",
-            self.webhook_lag.clone(),
-        );
-        r.register(
-            "webhook_calls",
-            "Webhook requests sent by this node, by webhook and outcome",
-            self.webhook_calls.clone(),
-        );
-        r.register(
-            "filtered",
-            "Messages and edits submitted to the filter, by outcome",
-            self.filtered.clone(),
-        );
-        r.register(
-            "filter_seconds",
-            "Time that messages and edits waited for the filter, in seconds",
-            self.filter_seconds.clone(),
-        );
-        r.register("pushed_items", "Queue items pushed to clients", self.pushed_items.clone());
-        r.register(
-            "slow_clients",
-            "Connections closed because the client read too slowly",
-            self.slow_clients.total.clone(),
-        );
-        r.register(
-            "refused_connections",
-            "Connections refused because a connection limit was reached",
-            self.refused.total.clone(),
-        );
-        r.register(
-            "finding",
-            "1 for each finding of this node, by its code, its severity as level, and the node and name that it concerns",
-            self.findings.clone(),
-        );
-        r.register("devices", "Devices connected to this node", self.devices.clone());
-        r.register("stored", "Records in the store, by kind", self.stored.clone());
-        r.register(
-            "records_read",
-            "Records that queries, commands and background jobs read from the store, in memory or on disk",
-            self.records_read.clone(),
-        );
-        r.register(
-            "log_position",
-            "Raft log indexes of this node, such as committed and applied, by kind",
-            self.position.clone(),
-        );
-        r.register(
-            "store_bytes",
-            "Size of the store in bytes, by tier: dirty and warm in memory, cold on disk",
-            self.bytes.clone(),
-        );
-        r.register("term", "Current Raft term", self.term.clone());
-        r.register(
-            "is_leader",
-            "1 if this node is the Raft leader, otherwise 0",
-            self.is_leader.clone(),
-        );
-        r.register(
-            "clock_wrong",
-            "1 while this node's clock disagrees with a majority of the nodes, or is behind the cluster's log",
-            self.clock_wrong.clone(),
-        );
-        r.register(
-            "settled_time_ms",
-            "Cluster time up to which expired messages may be deleted from disk, in milliseconds since the Unix epoch",
-            self.settled_ms.clone(),
-        );
-        r.register(
-            "states_differ",
-            "1 once the nodes' state digests differ and no majority can decide which is correct",
-            self.alarm.clone(),
-        );
-        r.register(
-            "data_limit_bytes",
-            "Size in bytes that the data directory may reach before sends are refused",
-            self.data_limit.clone(),
-        );
-        r.register(
-            "eviction_blocked",
-            "1 while this node is low on disk space and eviction is enabled but cannot help",
-            self.eviction_blocked.clone(),
-        );
-        self.jobs.register(r);
-        r.register(
-            "peer_reached",
-            "1 while the peer responds to this node, otherwise 0",
-            self.reached.clone(),
-        );
-        r.register(
-            "peer_clock_ahead_ms",
-            "Last measured offset of the peer's clock from this node's, in milliseconds; positive if the peer is \
-             ahead",
-            self.clock_ahead_ms.clone(),
-        );
-        r.register(
-            "peer_lag_entries",
-            "Raft log entries not yet replicated to the peer; reported only by the leader",
-            self.peer_lag.clone(),
-        );
-        r.register(
-            "apply_lag_entries",
-            "Committed Raft log entries that this node has not applied yet",
-            self.apply_lag.clone(),
-        );
-        self.certificate.register(r);
-        self.latency.register(r);
-        self.files.register(r);
-        self.outbound.register(r);
-        self.search.register(r);
-        r.register(
-            "acknowledge_seconds",
-            "Time from submitting a write on this node until its outcome is known, in seconds",
-            self.acknowledged.clone(),
-        );
-        r.register(
-            "fsync_seconds",
-            "Time to fsync Raft log entries to disk, in seconds",
-            self.synced.clone(),
-        );
-        self.backups.register(r);
+        let mut metrics = Self::default();
+        let mut registry = Registry::with_prefix("roost");
+        metrics.register(&mut registry);
         let build =
-            [("version", env!("CARGO_PKG_VERSION")), ("build", roost_config::BUILD_VERSION)];
-        r.register(
-            "build",
-            "Version and build of Roost that this node runs, as labels",
-            Info::new(build.to_vec()),
-        );
+            vec![("version", env!("CARGO_PKG_VERSION")), ("build", roost_config::BUILD_VERSION)];
+        let help = "Version and build of Roost that this node runs, as labels";
+        registry.register("build", help, Info::new(build));
+        metrics.registry = registry;
+        metrics.process.register_collector(Box::new(ProcessCollector::new(data)));
+        for kind in RequestKind::ALL {
+            let labels = RequestLabels { operation: kind.as_str(), code: "ok" };
+            metrics.succeeded.push(metrics.requests.get_or_create(&labels).clone());
+        }
+        metrics
     }
 
     /// Counts a response.
@@ -373,7 +217,7 @@ impl Metrics {
     /// Counts a filter call.
     pub(crate) fn filtered(&self, outcome: &'static str, took: Duration) {
         self.filtered.get_or_create(&OutcomeLabels { outcome }).inc();
-        self.filter_seconds.observe(took.as_secs_f64());
+        self.filter_seconds.0.observe(took.as_secs_f64());
     }
 
     /// Counts a call of a webhook, `taken` or `failed`.
@@ -488,11 +332,6 @@ impl Metrics {
         self.acknowledged.refresh(cluster.acknowledged());
         self.synced.refresh(cluster.syncs());
     }
-}
-
-fn succeeded(requests: &Family<RequestLabels, Counter>, kind: RequestKind) -> Counter {
-    let labels = RequestLabels { operation: kind.as_str(), code: "ok" };
-    requests.get_or_create(&labels).clone()
 }
 
 /// An open connection, as long as it is held.

@@ -42,13 +42,16 @@ use crate::needs::policies::rates::{Allowance, RateLimiters};
 /// Signs people in at one node.
 pub struct SignIn {
     core: Arc<Core>,
-    sign_ins: State,
+    /// By client address.
+    rate_limiters: RateLimiters,
+    provider_calls: Semaphore,
 }
 
 impl SignIn {
     /// It starts no job.
     pub fn new(core: Arc<Core>) -> Arc<Self> {
-        Arc::new(Self { core, sign_ins: Default::default() })
+        let provider_calls = Semaphore::new(MAX_PROVIDER_CALLS);
+        Arc::new(Self { core, rate_limiters: RateLimiters::default(), provider_calls })
     }
 }
 
@@ -62,22 +65,6 @@ impl Deref for SignIn {
 
 /// Sign-ins that call the provider at a time. Others wait.
 const MAX_PROVIDER_CALLS: usize = 32;
-
-/// This node's state.
-struct State {
-    /// By client address.
-    rate_limiters: RateLimiters,
-    provider_calls: Semaphore,
-}
-
-impl Default for State {
-    fn default() -> Self {
-        Self {
-            rate_limiters: RateLimiters::default(),
-            provider_calls: Semaphore::new(MAX_PROVIDER_CALLS),
-        }
-    }
-}
 
 /// Shows that a request without a token is within its address's rate.
 pub struct Visitor(());
@@ -103,7 +90,7 @@ impl SignIn {
     /// `rate_limited`; `not_available` if this node does not serve clients.
     pub async fn admit_visitor(&self, address: IpAddr) -> Result<Visitor, ErrorBody> {
         let key = UserId::new(address.to_string()).expect("an address is short");
-        self.sign_ins.rate_limiters.take_fixed(&key, Allowance::SignIns)?;
+        self.rate_limiters.take_fixed(&key, Allowance::SignIns)?;
         self.await_start().await;
         self.check_fit().map(Visitor)
     }

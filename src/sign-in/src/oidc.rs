@@ -161,7 +161,7 @@ pub(super) async fn claims(
     returned: Return<'_>,
 ) -> Result<Map<String, Value>, ErrorBody> {
     let calls = async {
-        let _permit = service.sign_ins.provider_calls.acquire().await;
+        let _permit = service.provider_calls.acquire().await;
         redeem(service, provider_of(stored, returned.page)?, returned).await
     };
     let late = |_| unavailable("the provider took too long");

@@ -46,13 +46,31 @@ use crate::needs::Core;
 /// A node's bridges.
 pub struct WeChat {
     core: Arc<Core>,
-    bridges: Bridges,
+    /// Each account's client, with its access token.
+    clients: Mutex<HashMap<String, Arc<Api>>>,
+    uploads: Semaphore,
+    downloads: Semaphore,
 }
 
 impl WeChat {
     /// It starts no job.
     pub fn new(core: Arc<Core>) -> Arc<Self> {
-        Arc::new(Self { core, bridges: Default::default() })
+        Arc::new(Self {
+            core,
+            clients: Mutex::default(),
+            uploads: Semaphore::new(UPLOAD_BYTES),
+            downloads: Semaphore::new(media::MAX_DOWNLOADS),
+        })
+    }
+
+    fn api(&self, account: &Account) -> Result<Arc<Api>, String> {
+        let mut clients = self.clients.lock();
+        if let Some(api) = clients.get(&account.name).filter(|api| api.is_for(account)) {
+            return Ok(Arc::clone(api));
+        }
+        let api = Arc::new(Api::new(self, account)?);
+        clients.insert(account.name.clone(), Arc::clone(&api));
+        Ok(api)
     }
 }
 
@@ -66,36 +84,6 @@ impl Deref for WeChat {
 
 /// Maximum bytes of picture uploads in flight.
 const UPLOAD_BYTES: usize = 64 * 1024 * 1024;
-
-/// State shared by a node's bridges.
-struct Bridges {
-    /// Each account's client, with its access token.
-    clients: Mutex<HashMap<String, Arc<Api>>>,
-    uploads: Semaphore,
-    downloads: Semaphore,
-}
-
-impl Default for Bridges {
-    fn default() -> Self {
-        Self {
-            clients: Mutex::default(),
-            uploads: Semaphore::new(UPLOAD_BYTES),
-            downloads: Semaphore::new(media::MAX_DOWNLOADS),
-        }
-    }
-}
-
-impl Bridges {
-    fn api(&self, service: &WeChat, account: &Account) -> Result<Arc<Api>, String> {
-        let mut clients = self.clients.lock();
-        if let Some(api) = clients.get(&account.name).filter(|api| api.is_for(account)) {
-            return Ok(Arc::clone(api));
-        }
-        let api = Arc::new(Api::new(service, account)?);
-        clients.insert(account.name.clone(), Arc::clone(&api));
-        Ok(api)
-    }
-}
 
 /// Sends replies while this node leads, and fetches media.
 pub fn start(service: &Arc<WeChat>) {

@@ -65,9 +65,9 @@ impl Source {
     ) -> Result<FileId, Failure> {
         let account = Account::read(service, &self.account).map_err(Failure::of_cluster)?;
         let monitor = service.health().of(WECHAT, &self.account);
-        let _permit = service.bridges.downloads.acquire().await;
+        let _permit = service.downloads.acquire().await;
         let stored = async {
-            let media = service.bridges.api(service, &account)?.download(&self.id).await?;
+            let media = service.api(&account)?.download(&self.id).await?;
             let content_type = media.content_type.as_deref();
             let format = content_type.and_then(|it| it.split_once('/'));
             let extension = format.map(|(_, it)| it).filter(|it| it.len() <= 4).unwrap_or("bin");

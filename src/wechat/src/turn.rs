@@ -204,12 +204,12 @@ impl Turn<'_> {
 
     async fn send(&mut self, user: &UserId, chunk: &ReplyPart) -> Result<(), Failure> {
         let service = self.service;
-        let api = service.bridges.api(service, self.account)?;
+        let api = service.api(self.account)?;
         let openid = self.account.openid(self.device).unwrap_or_default();
         let text = match chunk {
             ReplyPart::Text(text) => text.clone(),
             ReplyPart::Picture(file, conversation, seq) => {
-                let permit = service.bridges.uploads.acquire_many(file.size as u32).await;
+                let permit = service.uploads.acquire_many(file.size as u32).await;
                 let bytes = service
                     .read_file(user, file.id, Holder::Message(conversation.clone(), *seq))
                     .await;

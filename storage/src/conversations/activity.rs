@@ -169,21 +169,8 @@ impl ActivityOrder {
 }
 
 impl View<'_> {
-    /// A user's conversations behind `after`, newest activity first, and whether there are more.
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier.
-    pub fn conversations_by_activity(
-        &self,
-        user: &UserId,
-        after: Option<&Activity>,
-        limit: usize,
-        now_ms: u64,
-    ) -> Result<(Vec<(Activity, ConversationSummary)>, bool), Fault> {
-        self.labelled_by_activity((user, None), after, limit, now_ms)
-    }
-
-    /// Like [`Self::conversations_by_activity`], for the conversations with one label.
+    /// A user's conversations behind `after`, newest activity first, and whether there are more. With a label, only those
+    /// that have it.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -21,6 +21,7 @@ use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::{check_not_blocked, with_blocks};
 use crate::retention::release::check_member_count;
 use crate::retention::{Released, Retention};
+use crate::store::apply::check_len;
 use crate::store::apply::check_size;
 use crate::store::apply::restored::next_number;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
@@ -54,7 +55,7 @@ impl NewConversation {
         retention: Retention,
     ) -> Result<Self, Rejection> {
         check_size("members", others.len(), MAX_MEMBERS_PER_COMMAND)?;
-        check_size("bytes of the name", name.as_ref().map_or(0, String::len), MAX_NAME_BYTES)?;
+        check_len("bytes of the name", name.as_ref(), MAX_NAME_BYTES)?;
         check_ttl(retention.ttl_ms())?;
         check_member_count(retention, others.len() + 1)?;
         let role = match kind {

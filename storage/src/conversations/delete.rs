@@ -154,9 +154,6 @@ fn remove_metadata(
 
 /// Removes the metadata of a deleted conversation and its members.
 fn forget_metadata(tx: &mut Tx<'_>, conversation: &ConversationId) -> Result<(), Fault> {
-    if tx.before(version::METADATA) {
-        return Ok(());
-    }
     metadata::put(tx, keys::card(conversation), None)?;
     metadata::put(tx, members::keys::banned(conversation), None)?;
     let former = Garbage::FormerMembers(conversation.clone());

@@ -9,8 +9,9 @@ use quick_cache::unsync::Cache;
 use crate::imports::record::ImportLookup as _;
 use crate::members::set::MemberSet;
 use crate::model::{ConversationId, UserId};
+use crate::store::View;
 use crate::store::lookup::Lookup;
-use crate::store::{View, records};
+use crate::store::metadata::Metadata as _;
 use crate::users::Reuse;
 use crate::users::query::DeletionLookup;
 use crate::{Fault, users};
@@ -45,8 +46,7 @@ impl DirectIds {
 pub(crate) trait Direct: Lookup + Sized {
     /// The record that a name was reused.
     fn reuse(&self, user: &UserId) -> Result<Option<Reuse>, Fault> {
-        let value = self.metadata_at(&users::keys::reuse(user))?;
-        value.map(|value| records::record("a reused name", &value)).transpose()
+        self.decoded("a reused name", &users::keys::reuse(user))
     }
 
     /// Whether both users are in this direct conversation.

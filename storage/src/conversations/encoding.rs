@@ -1,6 +1,5 @@
 //! The stored form of a conversation. New fields are further variants of an enum, so older records keep their bytes.
 
-use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::model::{ConversationKind, ConversationRecord, Existence, Terms, Who};
@@ -88,14 +87,8 @@ impl Serialize for ConversationRecord {
             terms,
             existence,
         });
-        let mut stored = serializer.serialize_struct("ConversationRecord", 6)?;
-        stored.serialize_field("kind", &self.kind)?;
-        stored.serialize_field("name", &self.name)?;
-        stored.serialize_field("retention", &self.retention)?;
-        stored.serialize_field("created_at_ms", &self.created_at_ms)?;
-        stored.serialize_field("tail", &self.tail)?;
-        stored.serialize_field("end", &end)?;
-        stored.end()
+        let Self { kind, name, retention, created_at_ms, tail, .. } = self;
+        (kind, name, retention, created_at_ms, tail, end).serialize(serializer)
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) fn set_key(tx: &mut Tx<'_>, id: &ConversationId, key: &str) -> Result
 
 /// Frees the key and removes the name of a conversation that is being deleted.
 pub(super) fn forget_conversation(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
-    if tx.before(version::DIRECTORY) || id.is_derived() {
+    if id.is_derived() {
         return Ok(());
     }
     if let Some(key) = tx.decoded::<CompactString>("a conversation's key", &keys::key_of(id))? {

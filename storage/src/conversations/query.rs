@@ -163,7 +163,24 @@ impl View<'_> {
             }
             ConversationKind::Group | ConversationKind::Channel => (None, self.member_count(id)?),
         };
-        let mut summary = ConversationSummary {
+        let mut card = DescriptionLookup::card(self, id)?;
+        let preferences = self.preferences(id, user)?;
+        let muted_until_ms = self.shown_mute(id, (user, role), now_ms)?;
+        let mentions =
+            if unread > 0 { self.mentions_after(user, id, &record, read, now_ms)? } else { 0 };
+        // Hide a last message that precedes the user's join, or that the user has cleared.
+        let hidden_to =
+            self.pre_join_hidden_to(id, record.terms, user)?.max(preferences.cleared_to);
+        let last = last.filter(|last| last.seq > hidden_to);
+        // Keep only the pins that this user can see.
+        let hidden_to = hidden_to.max(record.gone_to());
+        for seq in std::mem::take(&mut card.pinned) {
+            let message = self.retained_messages(id, &record, seq, seq)?.pop();
+            if seq > hidden_to && message.is_some_and(|message| message.is_shown(now_ms)) {
+                card.pinned.push(seq);
+            }
+        }
+        Ok(Some(ConversationSummary {
             id: id.clone(),
             record,
             role,
@@ -172,35 +189,11 @@ impl View<'_> {
             last,
             with: direct_peer,
             members,
-            mentions: 0,
-            preferences: Preferences::default(),
-            muted_until_ms: None,
-            card: Card::default(),
-        };
-        if self.has_metadata() {
-            summary.card = DescriptionLookup::card(self, id)?;
-            let preferences = self.preferences(id, user)?;
-            let cleared_to = preferences.cleared_to;
-            summary.preferences = preferences;
-            summary.muted_until_ms = self.shown_mute(id, (user, role), now_ms)?;
-            if unread > 0 {
-                summary.mentions = self.mentions_after(user, id, &summary.record, read, now_ms)?;
-            }
-            // Hide a last message that precedes the user's join, or that the user has cleared.
-            let hidden_to =
-                self.pre_join_hidden_to(id, summary.record.terms, user)?.max(cleared_to);
-            summary.last = summary.last.filter(|last| last.seq > hidden_to);
-            // Keep only the pins that this user can see.
-            let last_removed_seq = summary.record.gone_to();
-            let hidden_to = hidden_to.max(last_removed_seq);
-            for seq in std::mem::take(&mut summary.card.pinned) {
-                let message = self.retained_messages(id, &summary.record, seq, seq)?.pop();
-                if seq > hidden_to && message.is_some_and(|message| message.is_shown(now_ms)) {
-                    summary.card.pinned.push(seq);
-                }
-            }
-        }
-        Ok(Some(summary))
+            mentions,
+            preferences,
+            muted_until_ms,
+            card,
+        }))
     }
 
     /// When a summary read at `now_ms` becomes stale without any write, because a message or a mute expires.

@@ -15,9 +15,10 @@ use crate::governance::{self, Controls, Governance, GovernanceLookup as _};
 use crate::members::apply::notify_members;
 use crate::members::rights::{Action, check_visible, permit, permit_terms};
 use crate::messages::MAX_DATA_BYTES;
-use crate::messages::revise::require_visible_message;
+use crate::messages::revise::{require_visible_message, visible_message};
 use crate::model::ConversationId;
 use crate::queues::spans::HotContent;
+use crate::store::apply::check_len;
 use crate::store::apply::check_size;
 use crate::store::hot::slot;
 use crate::store::lookup::Lookup as _;
@@ -36,12 +37,8 @@ pub(crate) fn describe(
     governance: &Governance,
 ) -> Result<Reply, Refusal> {
     let ConversationUpdate { name, picture, data, terms } = update;
-    check_size("bytes of the name", name.as_ref().map_or(0, |text| text.len()), MAX_NAME_BYTES)?;
-    check_size(
-        "bytes of `picture`",
-        picture.as_ref().map_or(0, |url| url.len()),
-        MAX_PICTURE_BYTES,
-    )?;
+    check_len("bytes of the name", name.as_ref(), MAX_NAME_BYTES)?;
+    check_len("bytes of `picture`", picture.as_ref(), MAX_PICTURE_BYTES)?;
     data.as_ref().map_or(Ok(()), check_data)?;
     governance.check()?;
     let describes = name.is_some() || picture.is_some() || data.is_some();
@@ -147,10 +144,8 @@ pub(crate) fn pin(
     }
     if on {
         for pinned in std::mem::take(&mut card.pinned) {
-            match require_visible_message(tx, conversation, &head, pinned) {
-                Ok(_) => card.pinned.push(pinned),
-                Err(Refusal::Rejected(_)) => {}
-                Err(fault) => return Err(fault),
+            if visible_message(tx, conversation, &head, pinned)?.is_some() {
+                card.pinned.push(pinned);
             }
         }
         check_size("pinned messages", card.pinned.len() + 1, MAX_PINNED)?;

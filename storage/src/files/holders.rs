@@ -298,9 +298,6 @@ pub(crate) fn set_picture(
     key: Vec<u8>,
     picture: Option<FileId>,
 ) -> Result<(), Fault> {
-    if tx.before(version::FILES) {
-        return Ok(());
-    }
     let old = tx.file_metadata(&key)?;
     if old == picture {
         return Ok(());
@@ -318,9 +315,6 @@ pub(crate) fn forget_user(
     user: &UserId,
     keeps_messages: bool,
 ) -> Result<usize, Fault> {
-    if tx.before(version::FILES) {
-        return Ok(0);
-    }
     metadata::put(tx, keys::quota(user), None)?;
     let prefix = keys::delivered_of(user);
     let sent = tx.metadata_after(prefix.clone(), &[], ERASED_RELATIONS)?;

@@ -32,6 +32,4 @@ pub use self::model::{
     Attachment, FileDetails, FileId, FileRecord, FileRef, FileUsage, Files, Holder, InvalidFileId,
     Keeping, PICTURE_PREFIX, Part, Upload,
 };
-pub use self::query::{
-    SnapshotFile, files_of_snapshot, files_of_snapshot_file, parts_of_snapshot_file,
-};
+pub use self::query::{SnapshotFile, files_of_snapshot, files_of_snapshot_file};

@@ -29,18 +29,6 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &Bytes) -> Result<T, Fault> {
     codec::decode("a note about a file", bytes, MAX_VALUE_BYTES)
 }
 
-/// Lists the file parts that a snapshot references, excluding files that await deletion.
-///
-/// # Errors
-/// The file is unreadable or invalid.
-pub fn parts_of_snapshot_file(
-    disk: &dyn Disk,
-    path: &Path,
-    shard: ShardId,
-) -> Result<Vec<(PartName, Part)>, Fault> {
-    Ok(files_of_snapshot_file(disk, path, shard)?.into_iter().flat_map(|file| file.parts).collect())
-}
-
 /// An uploaded file, as recorded in a snapshot.
 #[derive(Debug)]
 pub struct SnapshotFile {
@@ -50,7 +38,7 @@ pub struct SnapshotFile {
     pub parts: Vec<(PartName, Part)>,
 }
 
-/// [`parts_of_snapshot_file`], file by file.
+/// Lists the files that a snapshot references, with their parts, excluding files that await deletion.
 ///
 /// # Errors
 /// The file is unreadable or invalid.

@@ -126,7 +126,6 @@ pub(super) fn name_users(
     Ok(())
 }
 
-#[allow(clippy::missing_errors_doc, reason = "each fails only at a fault of the cold tier")]
 impl View<'_> {
     /// The record of an import that was opened to members.
     pub fn opened_import(&self, id: &ConversationId) -> Result<Option<Opened>, Fault> {

@@ -25,6 +25,7 @@ use crate::notifications::Preferences;
 use crate::queues::spans::HotContent;
 use crate::relations::RelationLookup as _;
 use crate::retention::Retention;
+use crate::store::apply::check_len;
 use crate::store::apply::check_size;
 use crate::store::hot::slot;
 use crate::store::lookup::Lookup as _;
@@ -112,16 +113,8 @@ fn check_description(
     record: &ImportRecord,
     description: &Description,
 ) -> Result<(), Refusal> {
-    check_size(
-        "bytes of the name",
-        description.name.as_ref().map_or(0, String::len),
-        MAX_NAME_BYTES,
-    )?;
-    check_size(
-        "bytes of `picture`",
-        description.picture.as_deref().map_or(0, str::len),
-        MAX_PICTURE_BYTES,
-    )?;
+    check_len("bytes of the name", description.name.as_ref(), MAX_NAME_BYTES)?;
+    check_len("bytes of `picture`", description.picture.as_deref(), MAX_PICTURE_BYTES)?;
     check_data(&description.data)?;
     check_size("pinned messages", description.pinned.len(), MAX_PINNED)?;
     check_size("banned users", description.banned.len(), MAX_BANNED)?;

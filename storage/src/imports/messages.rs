@@ -9,7 +9,7 @@ use super::{MAX_STEP_MESSAGES, MAX_STEP_REACTIONS};
 use crate::command::Rejection;
 use crate::files::holders;
 use crate::messages::endings::never_counted;
-use crate::messages::revise::require_visible_message;
+use crate::messages::revise::visible_message;
 use crate::messages::send::{check_content, record_outsider};
 use crate::messages::{Message, MessageDetails, Progress};
 use crate::model::{ConversationId, UserId};
@@ -128,11 +128,7 @@ fn starts_thread(
         let root = &new[index as usize];
         return Ok(root.thread().is_none() && root.is_shown(tx.ledger.state.shown_ms()));
     }
-    match require_visible_message(tx, id, head, seq) {
-        Ok(root) => Ok(root.thread().is_none()),
-        Err(Refusal::Rejected(_)) => Ok(false),
-        Err(Refusal::Fault(fault)) => Err(fault),
-    }
+    Ok(visible_message(tx, id, head, seq)?.is_some_and(|root| root.thread().is_none()))
 }
 
 /// Writes a message's file, reaction and expiry records, and returns its stored form.

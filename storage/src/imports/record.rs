@@ -10,7 +10,7 @@ use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
-use crate::{Fault, conversations, version};
+use crate::{Fault, conversations};
 
 const RECORD_LABEL: &str = "an import";
 
@@ -82,7 +82,7 @@ impl<L: Lookup> ImportLookup for L {}
 
 /// Rejects non-import changes to a conversation that is still being staged.
 pub(crate) fn check_not_held(tx: &Tx<'_>, id: &ConversationId) -> Result<(), Refusal> {
-    if !tx.before(version::IMPORTS) && tx.is_held(id)? {
+    if tx.is_held(id)? {
         return Err(Rejection::Forbidden("this conversation is being imported".to_owned()).into());
     }
     Ok(())

@@ -174,7 +174,6 @@ pub(super) fn hash(
     Ok(if bytes.is_empty() { 0 } else { xxhash_rust::xxh3::xxh3_128(&bytes) })
 }
 
-#[allow(clippy::missing_errors_doc, reason = "each fails only at a fault of the cold tier")]
 impl View<'_> {
     /// Whether anything is stored under this name.
     pub fn has_user(&self, user: &UserId) -> Result<bool, Fault> {

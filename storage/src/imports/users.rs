@@ -14,6 +14,7 @@ use crate::model::UserId;
 use crate::relations::{
     MAX_GREETING_BYTES, RelationLookup as _, RelationUpdate, relate_and_notify,
 };
+use crate::store::apply::check_len;
 use crate::store::apply::check_size;
 use crate::store::lookup::Lookup;
 use crate::store::tx::{Refusal, Tx};
@@ -40,7 +41,7 @@ pub(super) fn user(
     profile: Option<Bytes>,
     picture: Option<FileId>,
 ) -> Result<Reply, Refusal> {
-    check_size("bytes of the profile", profile.as_ref().map_or(0, Bytes::len), MAX_METADATA_BYTES)?;
+    check_len("bytes of the profile", profile.as_ref(), MAX_METADATA_BYTES)?;
     check_not_deleted(tx, [user])?;
     if let Some(profile) = profile {
         let (fact, key) = (keys::fact(user, user, PROFILE), MetadataKey::User(user.clone()));

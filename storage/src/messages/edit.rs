@@ -18,7 +18,7 @@ use crate::members::rights::{
     Action, check_visible, permit, permit_revision, permit_system_revision,
 };
 use crate::model::{ClientId, ConversationId, UserId};
-use crate::store::apply::check_size;
+use crate::store::apply::check_len;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome, fields_fingerprint};
 use crate::store::metadata;
 use crate::store::tx::{Admission, Refusal, Ticket, Tx};
@@ -81,11 +81,11 @@ fn amend_if_current(tx: &mut Tx<'_>, versioned: VersionedEdit) -> Result<Reply, 
     let keeps_text = end.only_interrupts();
     let only_stops = end.is_final && keeps_text;
     let StreamingEnd { edit: requested, so_far, replaces_shown, is_final } = end;
-    check_size("bytes of the body", so_far.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)?;
+    check_len("bytes of the body", so_far.as_ref(), MAX_BODY_BYTES)?;
     let requester = requested.requester();
     let Amendment { actor, conversation, seq, client_id, attempt, body, data, interrupts, .. } =
         requested;
-    check_size("bytes of the body", body.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)?;
+    check_len("bytes of the body", body.as_ref(), MAX_BODY_BYTES)?;
     data.as_ref().map_or(Ok(()), |data| check_message_data(tx, data))?;
     if body.is_none() && data.is_none() && !interrupts {
         return Err(Rejection::BadRequest("an edit needs `body` or `data`".to_owned()).into());

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use compact_str::CompactString;
-use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::extras::MessageDetails;
@@ -57,14 +56,7 @@ impl Serialize for Message {
             (None, None, None) => StoredEnd::Never,
             (None, None, Some(at_ms)) => StoredEnd::At(at_ms),
         };
-        let mut stored = serializer.serialize_struct("Message", 7)?;
-        stored.serialize_field("seq", &self.seq)?;
-        stored.serialize_field("sender", &self.sender)?;
-        stored.serialize_field("at_ms", &self.at_ms)?;
-        stored.serialize_field("body", &self.body)?;
-        stored.serialize_field("content_type", &self.content_type)?;
-        stored.serialize_field("client_id", &self.client_id)?;
-        stored.serialize_field("end", &end)?;
-        stored.end()
+        let Self { seq, sender, at_ms, body, content_type, client_id, .. } = self;
+        (seq, sender, at_ms, body, content_type, client_id, end).serialize(serializer)
     }
 }

@@ -32,6 +32,29 @@ pub struct HistoryPage {
     pub more: bool,
 }
 
+impl HistoryRange {
+    /// The part of `seqs` to read, and in which direction.
+    pub(crate) fn within(self, seqs: Range<u64>) -> (Range<u64>, Direction) {
+        match self {
+            Self::Newest => (seqs, Direction::Older),
+            Self::Before(seq) => (seqs.start..seqs.end.min(seq), Direction::Older),
+            Self::After(seq) => (seqs.start.max(seq.saturating_add(1))..seqs.end, Direction::Newer),
+        }
+    }
+}
+
+impl HistoryPage {
+    /// Makes a page from a scan for `count` messages, the last of which only shows that more follow.
+    pub(crate) fn of(mut messages: Vec<Message>, count: usize, direction: Direction) -> Self {
+        let more = messages.len() == count;
+        messages.truncate(count - 1);
+        if direction == Direction::Older {
+            messages.reverse();
+        }
+        Self { messages, more }
+    }
+}
+
 impl View<'_> {
     /// A page of the messages that are visible to this reader.
     ///
@@ -51,21 +74,9 @@ impl View<'_> {
         let first = self.first_readable(id, &record, reader, now_ms)?;
         // Read one extra to detect whether more follow.
         let count = usize::try_from(page(limit)).unwrap_or(MAX_PAGE) + 1;
-        let end = record.tail + 1;
-        let (seqs, direction) = match range {
-            HistoryRange::Newest => (first..end, Direction::Older),
-            HistoryRange::Before(seq) => (first..end.min(seq), Direction::Older),
-            HistoryRange::After(seq) => (first.max(seq.saturating_add(1))..end, Direction::Newer),
-        };
-        let mut messages = self.visible_messages((id, &record), seqs, direction, count, now_ms)?;
-        let more = messages.len() == count;
-        if more {
-            messages.pop();
-        }
-        if direction == Direction::Older {
-            messages.reverse();
-        }
-        Ok(HistoryPage { messages, more })
+        let (seqs, direction) = range.within(first..record.tail + 1);
+        let messages = self.visible_messages((id, &record), seqs, direction, count, now_ms)?;
+        Ok(HistoryPage::of(messages, count, direction))
     }
 
     /// Where a conversation's history begins for a member, or for a backend.

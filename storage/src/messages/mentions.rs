@@ -9,15 +9,10 @@ use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::metadata::Metadata;
 
-/// Reads mentions, for handlers and queries.
-pub(super) trait MentionLookup: Metadata {
-    /// Which messages mention a member, in ascending order.
-    fn mentions(&self, key: &[u8]) -> Result<Vec<u64>, Fault> {
-        self.decoded_or_default("a member's mentions", key)
-    }
+/// Which messages mention a member, in ascending order.
+pub(super) fn mentions(store: &impl Metadata, key: &[u8]) -> Result<Vec<u64>, Fault> {
+    store.decoded_or_default("a member's mentions", key)
 }
-
-impl<L: Metadata + ?Sized> MentionLookup for L {}
 
 impl View<'_> {
     /// How many unread messages mention a member, of the newest ones.
@@ -29,7 +24,7 @@ impl View<'_> {
         read: u64,
         now_ms: u64,
     ) -> Result<u64, Fault> {
-        let mut unread = self.mentions(&keys::mentions(user, id))?;
+        let mut unread = mentions(self, &keys::mentions(user, id))?;
         unread.retain(|seq| *seq > read.max(record.gone_to()));
         debug_assert!(unread.len() <= MAX_MENTIONS_KEPT);
         let mut shown = 0;

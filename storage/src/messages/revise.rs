@@ -4,6 +4,7 @@ use super::edit;
 use super::edit::Edit;
 use super::limits::MAX_BODY_BYTES;
 use super::model::{Message, Revision};
+use crate::Fault;
 use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::files::holders;
 use crate::members::rights::{
@@ -106,12 +107,22 @@ pub(crate) fn require_visible_message(
     head: &Head,
     seq: u64,
 ) -> Result<Message, Refusal> {
+    let message = visible_message(tx, conversation, head, seq)?;
+    Ok(message.ok_or_else(|| Rejection::NotFound("message".to_owned()))?)
+}
+
+/// Loads a message in its stored form, if it is still visible.
+pub(crate) fn visible_message(
+    tx: &Tx<'_>,
+    conversation: &ConversationId,
+    head: &Head,
+    seq: u64,
+) -> Result<Option<Message>, Fault> {
     let live_range = head.gone_to + 1..=head.tail;
     let message =
         if live_range.contains(&seq) { tx.messages(conversation, seq, seq)?.pop() } else { None };
     let shown_ms = tx.ledger.state.shown_ms();
-    let visible = message.filter(|message| {
+    Ok(message.filter(|message| {
         head.lifetimes.end_of(message).is_none_or(|(ends_ms, _)| shown_ms < ends_ms)
-    });
-    Ok(visible.ok_or_else(|| Rejection::NotFound("message".to_owned()))?)
+    }))
 }

@@ -11,7 +11,7 @@ use super::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT,
     MAX_SOURCES_BYTES, MAX_TTL_MS, SOURCES_KEY,
 };
-use super::mentions::MentionLookup as _;
+use super::mentions;
 use super::model::{Change, Message, Target};
 use super::revise::{MessageRef, revise};
 use super::{PostRequest, Revision, keys, own_unread};
@@ -30,6 +30,7 @@ use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::with_blocks;
 use crate::retention::Retention;
 use crate::retention::expiry;
+use crate::store::apply::check_len;
 use crate::store::apply::check_size;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
 use crate::store::lookup::Lookup as _;
@@ -38,6 +39,7 @@ use crate::store::{dedup, metadata};
 use crate::{Fault, codec, threads, users, version};
 
 /// The content of a send.
+#[derive(Default)]
 pub(crate) struct Content {
     pub(crate) body: Bytes,
     pub(crate) content_type: Option<CompactString>,
@@ -68,14 +70,7 @@ impl Content {
         content_type: Option<CompactString>,
         ttl_ms: Option<u64>,
     ) -> Self {
-        Self {
-            body,
-            content_type,
-            ttl_ms,
-            extras: Extras::default(),
-            original_fingerprint: None,
-            keeps_unread: false,
-        }
+        Self { body, content_type, ttl_ms, ..Self::default() }
     }
 
     /// Looks the send up in the dedup window.
@@ -134,11 +129,7 @@ pub(crate) fn check_content(
     extras: &Extras,
 ) -> Result<(), Rejection> {
     check_size("bytes of the body", body.len(), MAX_BODY_BYTES)?;
-    check_size(
-        "bytes of the content type",
-        content_type.map_or(0, str::len),
-        MAX_CONTENT_TYPE_BYTES,
-    )?;
+    check_len("bytes of the content type", content_type, MAX_CONTENT_TYPE_BYTES)?;
     holders::check_requested(&extras.files)?;
     threads::check_requested(extras)?;
     check_size("mentions", extras.mentions.len(), MAX_MENTIONS)?;
@@ -304,7 +295,7 @@ fn record_mentions(
     for user in more.extras.mentions.iter().filter(|user| **user != message.sender) {
         if let Some(membership) = tx.membership(user, conversation)? {
             let key = keys::mentions(user, conversation);
-            let mut unread = tx.mentions(&key)?;
+            let mut unread = mentions::mentions(tx, &key)?;
             unread.retain(|seq| *seq > membership.read && *seq != message.seq);
             unread.push(message.seq);
             let oldest = unread.len().saturating_sub(MAX_MENTIONS_KEPT);

@@ -4,7 +4,7 @@ use std::fmt;
 
 use compact_str::CompactString;
 use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest as _, Sha256};
 use smol_str::SmolStr;
 
@@ -24,7 +24,8 @@ fn check_id(text: &str) -> Result<(), InvalidId> {
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+        #[serde(transparent)]
         pub struct $name(SmolStr);
 
         impl $name {
@@ -57,12 +58,6 @@ macro_rules! id {
                 let text = SmolStr::deserialize(from)?;
                 check_id(&text).map_err(D::Error::custom)?;
                 Ok(Self(text))
-            }
-        }
-
-        impl Serialize for $name {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.serialize_str(&self.0)
             }
         }
 

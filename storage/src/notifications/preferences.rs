@@ -12,7 +12,7 @@ use crate::receipts::read::Audience;
 use crate::store::hot::slot;
 use crate::store::metadata;
 use crate::store::tx::{Refusal, Tx};
-use crate::{Fault, codec, receipts, version};
+use crate::{Fault, receipts, version};
 
 pub(crate) fn update(
     tx: &mut Tx<'_>,
@@ -47,7 +47,7 @@ pub(crate) fn update(
         preferences.unread_at = on.then_some(read);
     }
     set(tx, user, conversation, &current, &preferences)?;
-    if notifications.is_some() && !tx.before(version::NOTIFICATIONS) {
+    if notifications.is_some() {
         set_mentions_only(tx, user, conversation, false, preferences != current)?;
     }
     Ok(Reply::Done)
@@ -77,11 +77,7 @@ fn set_mentions_only(
     if tx.mentions_only(conversation, user)? == on {
         return Ok(());
     }
-    metadata::put(
-        tx,
-        keys::mentions_only(conversation, user),
-        on.then(|| codec::encode(&on).into()),
-    )?;
+    metadata::put_value(tx, keys::mentions_only(conversation, user), on.then_some(&on))?;
     if is_notified { Ok(()) } else { notify(tx, user, conversation) }
 }
 
@@ -91,9 +87,6 @@ pub(crate) fn unmark(
     user: &UserId,
     conversation: &ConversationId,
 ) -> Result<(), Fault> {
-    if tx.before(version::METADATA) {
-        return Ok(());
-    }
     let current = tx.preferences(conversation, user)?;
     set(tx, user, conversation, &current, &Preferences { unread_at: None, ..current.clone() })
 }
@@ -109,8 +102,8 @@ fn set(
     if preferences == current {
         return Ok(());
     }
-    let value = (*preferences != Preferences::default()).then(|| codec::encode(preferences).into());
-    metadata::put(tx, keys::preferences(conversation, user), value)?;
+    let value = (*preferences != Preferences::default()).then_some(preferences);
+    metadata::put_value(tx, keys::preferences(conversation, user), value)?;
     notify(tx, user, conversation)
 }
 

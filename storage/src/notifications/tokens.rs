@@ -44,9 +44,7 @@ pub(crate) fn stamp(
 ) -> Result<(), Fault> {
     match metadata_key {
         MetadataKey::Device(user, device) if !tx.before(version::TOKEN_TIMES) => {
-            if !tx.before(version::SAFE_DEFAULTS) {
-                metadata::put(tx, access_key(user, device), None)?;
-            }
+            metadata::put(tx, access_key(user, device), None)?;
             let now_ms = tx.now_ms();
             metadata::put_value(tx, key(user, device), is_set.then_some(&now_ms))
         }
@@ -66,7 +64,6 @@ pub(crate) fn expire(
     metadata::set(tx, MetadataKey::Device(user, device), None)
 }
 
-#[allow(clippy::missing_errors_doc, reason = "each fails only at a fault of the cold tier")]
 impl View<'_> {
     /// The record of the access that a device's push token depends on. Tokens from before version 22 have none.
     pub fn push_access(&self, user: &UserId, device: &DeviceId) -> Result<Option<Bytes>, Fault> {

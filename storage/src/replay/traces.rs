@@ -73,7 +73,7 @@ pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault
 
 /// Whether the backfill is unfinished.
 pub(crate) fn are_missing(tx: &Tx<'_>) -> Result<bool, Fault> {
-    Ok(!tx.before(version::FULL_DELETION) && tx.metadata_at(&keys::unindexed())?.is_some())
+    Ok(tx.metadata_at(&keys::unindexed())?.is_some())
 }
 
 /// Records what the search found. If a trace names a deleted user, that deletion restarts to remove it.

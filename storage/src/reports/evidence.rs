@@ -15,6 +15,7 @@ use crate::messages::{Change, MAX_BODY_BYTES, Message, Progress};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::retention::Retention;
+use crate::store::apply::check_len;
 use crate::store::apply::check_size;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Head, Refusal, Tx};
@@ -52,12 +53,8 @@ impl MessageReport {
 
     pub(super) fn check(&self) -> Result<(), Rejection> {
         check_size("bytes of `reason`", self.reason.len(), MAX_REASON_BYTES)?;
-        check_size(
-            "bytes of `text`",
-            self.text.as_ref().map_or(0, CompactString::len),
-            MAX_BODY_BYTES,
-        )?;
-        check_size("bytes of the body", self.so_far.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)
+        check_len("bytes of `text`", self.text.as_ref(), MAX_BODY_BYTES)?;
+        check_len("bytes of the body", self.so_far.as_ref(), MAX_BODY_BYTES)
     }
 }
 

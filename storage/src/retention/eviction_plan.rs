@@ -53,7 +53,7 @@ pub struct EvictionPlan {
 }
 
 /// Adds up the disk space of the oldest checkpointed messages, their queue items and their files, by their send time.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct EvictionSurvey {
     /// Newer messages are left out once older ones take this many bytes.
     target_bytes: u64,
@@ -77,19 +77,7 @@ pub struct EvictionSurvey {
 impl EvictionSurvey {
     /// Looks for up to `target_bytes` bytes among the messages that were sent at or before `newest_ms`.
     pub fn new(target_bytes: u64, newest_ms: u64) -> Self {
-        Self {
-            target_bytes,
-            newest_ms,
-            queue_bytes: 0,
-            has_read_queues: false,
-            has_read_messages: false,
-            next: None,
-            current: None,
-            buckets: BTreeMap::new(),
-            shift: 0,
-            bytes: 0,
-            ended: false,
-        }
+        Self { target_bytes, newest_ms, ..Self::default() }
     }
 
     /// Whether the scan is complete.

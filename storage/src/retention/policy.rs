@@ -110,18 +110,13 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         if to < last && matches!(retention, Retention::UntilDelivered { .. }) {
             // A streaming message does not count as delivered.
             let (streaming, mut last) = (signals::keys::streaming_in(id), last);
-            if self.state.since(version::THREADS)
-                && let Some((key, _)) = self
-                    .store
-                    .metadata_after(streaming, &signals::keys::streaming(id, to), 1)?
-                    .pop()
+            if let Some((key, _)) =
+                self.store.metadata_after(streaming, &signals::keys::streaming(id, to), 1)?.pop()
             {
                 last = last.min(store::keys::last_number(&key)? - 1);
             }
             // Nor does a message that awaits its file.
-            if self.state.since(version::LATE_MEDIA)
-                && let Some(seq) = wechat::next_awaiting(self.store, id, to)?
-            {
+            if let Some(seq) = wechat::next_awaiting(self.store, id, to)? {
                 last = last.min(seq - 1);
             }
             to = self.delivered_to(id, to, last, cache)?;

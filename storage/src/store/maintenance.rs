@@ -269,14 +269,6 @@ impl Store {
         })
     }
 
-    /// Removes a received file that is not wanted, if it is there.
-    ///
-    /// # Errors
-    /// A [`Fault`] of the disk, which also stops the store.
-    pub fn discard_snapshot(&self, path: &Path) -> Result<(), Fault> {
-        self.guard(|| self.cold.discard_received(path))
-    }
-
     /// Checks that the disk has space for `bytes` more.
     ///
     /// # Errors

@@ -18,6 +18,7 @@ use crate::limits::{MAX_METADATA_BYTES, MAX_PAGE, MAX_VALUE_BYTES};
 use crate::model::{DeviceId, SettingId, UserId, WebhookId};
 use crate::profiles::before_change;
 use crate::settings::MAX_SETTINGS;
+use crate::store::apply::check_len;
 use crate::users::delete::check_not_deleted;
 use crate::{Fault, codec, files, notifications, settings, version};
 
@@ -71,8 +72,7 @@ pub(crate) trait Metadata: Lookup {
         what: &str,
         key: &[u8],
     ) -> Result<T, Fault> {
-        let bytes = self.metadata_at(key)?;
-        Ok(bytes.map(|bytes| read(what, &bytes)).transpose()?.unwrap_or_default())
+        Ok(self.decoded(what, key)?.unwrap_or_default())
     }
 
     /// Decodes a record, if there is one.
@@ -121,7 +121,7 @@ pub(crate) fn set_value(
     about: MetadataKey,
     value: Option<Bytes>,
 ) -> Result<Reply, Refusal> {
-    check_size("bytes of a note", value.as_ref().map_or(0, Bytes::len), MAX_METADATA_BYTES)?;
+    check_len("bytes of a note", value.as_ref(), MAX_METADATA_BYTES)?;
     tx.ledger.state.require(about.version())?;
     match &about {
         MetadataKey::Setting(_) => {
@@ -139,11 +139,7 @@ pub(crate) fn set_value(
             // The ownership record outlasts the token, which must not fall back to a device that registered it earlier.
             if let Some(bytes) = value.as_ref().filter(|_| !tx.before(version::NOTIFICATIONS)) {
                 let (token, owner) = push_fingerprints(bytes, user, device);
-                put(
-                    tx,
-                    notifications::keys::push_owner(&token),
-                    Some(codec::encode(&Some(owner)).into()),
-                )?;
+                put_value(tx, notifications::keys::push_owner(&token), Some(&Some(owner)))?;
             }
         }
         MetadataKey::Badge(user, device, _) => {
@@ -173,12 +169,8 @@ pub(crate) fn set_value(
 
 /// Removes the record of a subject that is being deleted.
 pub(crate) fn forget(tx: &mut Tx<'_>, key: &MetadataKey) -> Result<(), Fault> {
-    if tx.before(version::METADATA) {
-        Ok(())
-    } else {
-        notifications::tokens::stamp(tx, key, false)?;
-        put(tx, keys::metadata(key), None)
-    }
+    notifications::tokens::stamp(tx, key, false)?;
+    put(tx, keys::metadata(key), None)
 }
 
 /// Removes all records with `prefix`. They must be few; otherwise use [`garbage`](crate::store::garbage).

@@ -48,7 +48,7 @@ pub(crate) struct State {
     /// The sum over all records.
     pub(crate) digest: SetDigest,
     /// How many records there are.
-    pub(crate) counts: StoredCounts,
+    pub(crate) counts: Counts,
     /// The active state machine version and its associated state.
     #[serde(skip)]
     pub(crate) versioned: VersionedState,
@@ -63,23 +63,10 @@ pub(crate) struct State {
     pub(crate) global_seq: u64,
 }
 
-/// [`Counts`], as a checkpoint stores them.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StoredCounts {
-    pub(crate) users: u64,
-    pub(crate) conversations: u64,
-    pub(crate) messages: u64,
-    pub(crate) references: u64,
-    pub(crate) devices: u64,
-    pub(crate) dedup: u64,
-}
-
 impl State {
     /// The public counts, which exclude the feed's pseudo-user.
-    pub(crate) fn shown_counts(&self, counts: StoredCounts) -> Counts {
-        let StoredCounts { users, conversations, messages, references, devices, dedup } = counts;
-        let users = users - u64::from(self.feed.has_queue());
-        Counts { users, conversations, messages, references, devices, dedup }
+    pub(crate) fn shown_counts(&self, counts: Counts) -> Counts {
+        Counts { users: counts.users - u64::from(self.feed.has_queue()), ..counts }
     }
 
     /// The part that callers see.
@@ -230,7 +217,7 @@ mod tests {
             dedup_head: 2,
             dedup_next: 3,
             digest: SetDigest(4),
-            counts: StoredCounts { users: 6, ..StoredCounts::default() },
+            counts: Counts { users: 6, ..Counts::default() },
             versioned: VersionedState::default(),
             feed: Arc::default(),
             settings_version: 0,

@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::Counts;
 use super::digest::SetDigest;
 use super::keys::{Parts, Table};
-use super::records::{State, StoredCounts};
+use super::records::State;
 use super::{digest, keys, records};
 use crate::cold::Pairs;
 use crate::conversations::ConversationRecord;
@@ -51,7 +52,7 @@ pub(crate) fn each_pair(
 }
 
 /// Scans the cold tier, whose state is `state`.
-pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, StoredCounts), Fault> {
+pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Counts), Fault> {
     let streams = StreamCheck::new(cold)?;
     let (sum, counts, files, index_keys) = Default::default();
     let mut scan = Scan { cold, sum, counts, streams, files, index_keys };
@@ -96,7 +97,7 @@ pub(super) fn verify(cold: &dyn Pairs, state: &State) -> Result<(), Fault> {
 struct Scan<'a> {
     cold: &'a dyn Pairs,
     sum: SetDigest,
-    counts: StoredCounts,
+    counts: Counts,
     streams: StreamCheck,
     files: FileCheck,
     /// The keys of the index entries for thread replies and streaming messages.

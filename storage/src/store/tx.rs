@@ -32,24 +32,14 @@ use crate::retention::model::ExpiryPolicy;
 use crate::{Fault, version};
 
 /// Why a handler ends without a reply.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum Refusal {
     /// The command is rejected, deterministically on every node.
-    Rejected(Rejection),
+    #[error(transparent)]
+    Rejected(#[from] Rejection),
     /// A local fault that stops this node.
-    Fault(Fault),
-}
-
-impl From<Rejection> for Refusal {
-    fn from(rejection: Rejection) -> Self {
-        Self::Rejected(rejection)
-    }
-}
-
-impl From<Fault> for Refusal {
-    fn from(fault: Fault) -> Self {
-        Self::Fault(fault)
-    }
+    #[error(transparent)]
+    Fault(#[from] Fault),
 }
 
 /// The apply path's state during and between batches.

@@ -133,8 +133,8 @@ pub struct Mark {
     pub at: u64,
 }
 
-/// The store's record counts.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+/// The store's record counts. A checkpoint stores them, so the order of the fields is format.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Counts {
     /// Users that were ever named.
     pub users: u64,

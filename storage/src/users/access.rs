@@ -173,8 +173,8 @@ pub(crate) fn count_change(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> 
 }
 
 fn put(tx: &mut Tx<'_>, user: &UserId, access: Access) -> Result<(), Fault> {
-    let value = (access != Access::default()).then(|| codec::encode(&access).into());
-    metadata::put(tx, keys::access(user), value)
+    let value = (access != Access::default()).then_some(&access);
+    metadata::put_value(tx, keys::access(user), value)
 }
 
 impl View<'_> {

@@ -5,7 +5,7 @@ use super::model::Deletion;
 use crate::files::holders;
 use crate::messages::Message;
 use crate::model::{ConversationId, UserId};
-use crate::reactions::ReactionLookup as _;
+use crate::reactions::reaction_mask;
 use crate::retention::expiry;
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata;
@@ -91,7 +91,7 @@ fn anonymized(
         mentions.filter(|mentioned| *mentioned == user).for_each(|one| *one = successor.clone());
         if !more.reactions.is_empty() {
             let key = reactions::keys::reaction(conversation, old.seq, user);
-            let reacted = tx.reaction_mask(&key)?;
+            let reacted = reaction_mask(tx, &key)?;
             for (index, reaction) in more.reactions.iter_mut().enumerate() {
                 reaction.count -= reacted >> index & 1;
             }

@@ -41,11 +41,9 @@ pub(crate) fn check_not_deleted<'a>(
     tx: &Tx<'_>,
     users: impl IntoIterator<Item = &'a UserId>,
 ) -> Result<(), Refusal> {
-    if !tx.before(version::USER_DELETION) {
-        for user in users {
-            if tx.deletion(user)?.is_some() {
-                return Err(Rejection::NotFound("user".to_owned()).into());
-            }
+    for user in users {
+        if tx.deletion(user)?.is_some() {
+            return Err(Rejection::NotFound("user".to_owned()).into());
         }
     }
     Ok(())
@@ -108,10 +106,8 @@ pub(crate) fn delete(
     for id in feed::remove_user_webhooks(tx, user) {
         feed::forget_webhook(tx, id)?;
     }
-    if !tx.before(version::SIGN_OUT) {
-        metadata::forget_all(tx, bots::keys::answered_by(user))?;
-        access::revoke_everywhere(tx, user, None)?;
-    }
+    metadata::forget_all(tx, bots::keys::answered_by(user))?;
+    access::revoke_everywhere(tx, user, None)?;
     holders::set_picture(tx, files::keys::profile_picture(user), None)?;
     let deletion = Deletion { at_ms: tx.now_ms(), keeps_messages, successor };
     let value = codec::encode(&deletion).into();

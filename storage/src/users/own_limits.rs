@@ -9,17 +9,13 @@ use crate::Fault;
 use crate::command::Reply;
 use crate::limits::MAX_METADATA_BYTES;
 use crate::model::UserId;
-use crate::store::apply::check_size;
+use crate::store::apply::check_len;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
 
 pub(crate) fn set(tx: &mut Tx<'_>, user: &UserId, limits: Option<Bytes>) -> Result<Reply, Refusal> {
-    check_size(
-        "bytes of a user's limits",
-        limits.as_ref().map_or(0, Bytes::len),
-        MAX_METADATA_BYTES,
-    )?;
+    check_len("bytes of a user's limits", limits.as_ref(), MAX_METADATA_BYTES)?;
     check_not_deleted(tx, [user])?;
     // Only a user who exists can be deleted, which removes the record.
     if limits.is_some() {

@@ -15,14 +15,12 @@ use crate::store::{View, metadata};
 pub(crate) trait DeletionLookup: Metadata {
     /// A user's deletion record.
     fn deletion(&self, user: &UserId) -> Result<Option<Deletion>, Fault> {
-        let value = self.metadata_at(&keys::deletion(user))?;
-        value.map(|value| metadata::read("a deletion", &value)).transpose()
+        self.decoded("a deletion", &keys::deletion(user))
     }
 
     /// The progress of a user's deletion.
     fn erasing(&self, user: &UserId) -> Result<Option<Erasing>, Fault> {
-        let value = self.metadata_at(&keys::erasing(user))?;
-        value.map(|value| metadata::read("how far a deletion is", &value)).transpose()
+        self.decoded("how far a deletion is", &keys::erasing(user))
     }
 }
 
@@ -34,10 +32,8 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn deletion(&self, user: &UserId) -> Result<Option<(Deletion, Option<Erasing>)>, Fault> {
-        match DeletionLookup::deletion(self, user)?.filter(|_| self.has_metadata()) {
-            Some(deletion) => Ok(Some((deletion, self.erasing(user)?))),
-            None => Ok(None),
-        }
+        let Some(deletion) = DeletionLookup::deletion(self, user)? else { return Ok(None) };
+        Ok(Some((deletion, self.erasing(user)?)))
     }
 
     /// Up to `limit` users whose deletion is in progress.

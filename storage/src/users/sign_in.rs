@@ -11,7 +11,7 @@ use crate::command::{Rejection, Reply, copied, maybe_copied};
 use crate::limits::MAX_METADATA_BYTES;
 use crate::members::query::MemberLookup as _;
 use crate::model::{ConversationId, DeviceId, UserId};
-use crate::store::apply::check_size;
+use crate::store::apply::check_len;
 use crate::store::keys::{all_of, key_for};
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata as _;
@@ -93,11 +93,7 @@ pub(crate) fn change(
         SignInChange::Bind(account) => return bind(tx, user, account),
         SignInChange::Unbind => unbind(tx, user)?,
         SignInChange::Invitations { old, new } => {
-            check_size(
-                "bytes of invitations",
-                new.as_ref().map_or(0, Bytes::len),
-                MAX_METADATA_BYTES,
-            )?;
+            check_len("bytes of invitations", new.as_ref(), MAX_METADATA_BYTES)?;
             if tx.metadata_at(&invitations_key(user))? != old {
                 return Err(Rejection::Changed.into());
             }
@@ -148,7 +144,6 @@ pub(crate) fn end_invitations(tx: &mut Tx<'_>) -> Result<(), Fault> {
     metadata::forget_all(tx, all_of(Kind::Invitations))
 }
 
-#[allow(clippy::missing_errors_doc, reason = "each fails only at a fault of the cold tier")]
 impl View<'_> {
     /// The account that is bound to a user.
     pub fn binding(&self, user: &UserId) -> Result<Option<u128>, Fault> {

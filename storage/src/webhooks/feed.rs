@@ -295,9 +295,6 @@ pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
 
 /// Removes a deleted webhook's records. Its replied ranges remain, in case the name is reused.
 pub(crate) fn forget_webhook(tx: &mut Tx<'_>, id: WebhookId) -> Result<(), Fault> {
-    if tx.before(version::BOT_REPLIES) {
-        return Ok(());
-    }
     metadata::forget(tx, &MetadataKey::Webhook(id.clone()))?;
     metadata::forget(tx, &MetadataKey::WebhookBacklog(id.clone()))?;
     metadata::forget(tx, &MetadataKey::WebhookDrops(id))

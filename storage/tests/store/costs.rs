@@ -65,7 +65,7 @@ fn the_first_page_by_activity_is_cheap_at_once_and_the_whole_list_is_linear() {
         let mut listed: Vec<Activity> = Vec::new();
         let read = (0..pages).map(|_| {
             let (read, (page, _)) = count_reads(node, |view| {
-                view.conversations_by_activity(&user("shop"), listed.last(), 20, 0)
+                view.labelled_by_activity((&user("shop"), None), listed.last(), 20, 0)
             });
             listed.extend(page.into_iter().map(|(position, _)| position));
             read
@@ -88,7 +88,7 @@ fn pages_by_activity_skip_nothing_after_the_oldest_conversation_was_left() {
         let mut listed: Vec<Activity> = Vec::new();
         loop {
             let (_, (page, more)) = count_reads(node, |view| {
-                view.conversations_by_activity(&user("shop"), listed.last(), size, 0)
+                view.labelled_by_activity((&user("shop"), None), listed.last(), size, 0)
             });
             listed.extend(page.into_iter().map(|(position, _)| position));
             if !more {
@@ -119,7 +119,7 @@ fn a_cached_order_by_activity_equals_a_new_one_after_the_clock_was_ahead() {
     }
     let list = |node: &Node| {
         let (_, (page, _)) =
-            count_reads(node, |view| view.conversations_by_activity(&user("shop"), None, 50, 0));
+            count_reads(node, |view| view.labelled_by_activity((&user("shop"), None), None, 50, 0));
         page.into_iter().map(|(position, _)| position).collect::<Vec<_>>()
     };
     let newest = list(&node).pop().unwrap();

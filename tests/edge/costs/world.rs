@@ -229,7 +229,7 @@ impl Fixture {
         // Earlier cases' changes must not count towards this one.
         let (cluster, ann) = (self.node.node.cluster(), user("ann"));
         let summarized = cluster.store().view(|view| {
-            view.conversations_by_activity(&ann, None, PAGE, cluster.unix_ms())?;
+            view.labelled_by_activity((&ann, None), None, PAGE, cluster.unix_ms())?;
             view.unread_in_all(&ann, cluster.unix_ms())
         });
         summarized.unwrap();

@@ -3,56 +3,43 @@
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use super::summary::ConversationKind;
 use super::terms::Terms;
 use crate::current::retention::Retention;
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
-/// Creates a conversation that the user owns.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct CreateConversation {
-    /// The kind to create.
-    pub kind: ConversationKind,
-    /// The other members.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Users))]
-    pub members: Vec<CompactString>,
-    /// Its display name.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Name))]
-    pub name: Option<CompactString>,
-    /// How long it keeps messages; forever by default.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub retention: Option<Retention>,
-    /// An idempotency key: the same in each retry of this request.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::ClientId))]
-    pub client_id: CompactString,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Data))]
-    pub data: Option<BTreeMap<CompactString, CompactString>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Picture))]
-    pub picture: Option<CompactString>,
-    #[serde(skip_serializing_if = "Terms::are_none")]
-    pub terms: Terms,
-    /// The application's own name for it. Only `POST /v1/conversations` may set it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = String, ignore))]
-    pub key: Option<CompactString>,
-    /// Its label. Only the HTTP API sets labels.
-    #[serde(skip)]
-    pub label: Option<CompactString>,
-    /// Single members' labels.
-    #[serde(skip)]
-    pub labels: BTreeMap<CompactString, CompactString>,
+wire_struct! {
+    /// Creates a conversation that the user owns.
+    pub struct CreateConversation {
+        /// The kind to create.
+        kind: plain(ConversationKind),
+        /// The other members.
+        members: users,
+        /// Its display name.
+        name: text_if_set(schema::Name),
+        /// How long it keeps messages; forever by default.
+        retention: optional(Retention),
+        /// An idempotency key: the same in each retry of this request.
+        client_id: client_id,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        data: described((Option<BTreeMap<CompactString, CompactString>>) as schema::Data),
+        picture: text_if_set(schema::Picture),
+        #[serde(skip_serializing_if = "Terms::are_none")]
+        terms: plain(Terms),
+        /// The application's own name for it. Only `POST /v1/conversations` may set it.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        key: described((Option<CompactString>) as String, ignore),
+        /// Its label. Only the HTTP API sets labels.
+        #[serde(skip)]
+        label: plain(Option<CompactString>),
+        /// Single members' labels.
+        #[serde(skip)]
+        labels: plain(BTreeMap<CompactString, CompactString>),
+    }
 }
 
 impl FromFields for CreateConversation {
@@ -61,9 +48,6 @@ impl FromFields for CreateConversation {
             return Err(Refusal::bad(name, "can only be set by `POST /v1/conversations`"));
         }
         Ok(Self {
-            label: None,
-            labels: BTreeMap::new(),
-            key: None,
             data: f.optional_texts("data", MAX_DATA_BYTES)?,
             picture: f.optional_text("picture", MAX_PICTURE_BYTES)?,
             terms: Terms::read(f)?,
@@ -72,59 +56,45 @@ impl FromFields for CreateConversation {
             name: f.optional_text("name", MAX_NAME_BYTES)?,
             retention: Retention::read(f)?,
             client_id: f.id("client_id")?,
+            ..Self::default()
         })
     }
 }
 
-/// The conversation exists.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Created {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// Whether it already existed.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub duplicate: bool,
-    /// A node that applied this log index shows the conversation.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// The conversation exists.
+    pub struct Created {
+        conversation: id,
+        /// Whether it already existed.
+        duplicate: defaulted(bool),
+        /// A node that applied this log index shows the conversation.
+        applied: defaulted(u64),
+    }
 }
 
-/// Changes a conversation's name, picture, data or permissions. Omitted fields stay; an empty string clears one.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ChangeConversation {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// Changes it only if it still has this version.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub version: Option<u64>,
-    /// Its display name.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Name))]
-    pub name: Option<CompactString>,
-    /// Its picture's address.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Picture))]
-    pub picture: Option<CompactString>,
-    /// Replaces all application data.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Data))]
-    pub data: Option<BTreeMap<CompactString, CompactString>>,
-    /// Its permissions.
-    #[serde(skip_serializing_if = "Terms::are_none")]
-    pub terms: Terms,
-    /// Its label. Only the HTTP API sets labels.
-    #[serde(skip)]
-    pub label: Option<CompactString>,
-    /// Single members' labels.
-    #[serde(skip)]
-    pub labels: BTreeMap<CompactString, CompactString>,
+wire_struct! {
+    /// Changes a conversation's name, picture, data or permissions. Omitted fields stay; an empty string clears one.
+    pub struct ChangeConversation {
+        conversation: id,
+        /// Changes it only if it still has this version.
+        version: optional_number,
+        /// Its display name.
+        name: text_if_set(schema::Name),
+        /// Its picture's address.
+        picture: text_if_set(schema::Picture),
+        /// Replaces all application data.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        data: described((Option<BTreeMap<CompactString, CompactString>>) as schema::Data),
+        /// Its permissions.
+        #[serde(skip_serializing_if = "Terms::are_none")]
+        terms: plain(Terms),
+        /// Its label. Only the HTTP API sets labels.
+        #[serde(skip)]
+        label: plain(Option<CompactString>),
+        /// Single members' labels.
+        #[serde(skip)]
+        labels: plain(BTreeMap<CompactString, CompactString>),
+    }
 }
 
 impl FromFields for ChangeConversation {
@@ -133,31 +103,28 @@ impl FromFields for ChangeConversation {
             return Err(Refusal::bad(name, "can only be set by `PATCH /v1/conversations/{id}`"));
         }
         Ok(Self {
-            label: None,
-            labels: BTreeMap::new(),
             terms: Terms::read(f)?,
             conversation: f.id("conversation")?,
             version: f.optional_u64("version")?,
             name: f.optional_text("name", MAX_NAME_BYTES)?,
             picture: f.optional_text("picture", MAX_PICTURE_BYTES)?,
             data: f.optional_texts("data", MAX_DATA_BYTES)?,
+            ..Self::default()
         })
     }
 }
 
-/// The result of a change to a conversation.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ConversationVersion {
-    /// Its version now.
-    pub version: u64,
-    /// False if the request's `version` did not match.
-    pub done: bool,
-    /// A node that applied this log index shows it.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// The result of a change to a conversation.
+    #[derive(Copy)]
+    pub struct ConversationVersion {
+        /// Its version now.
+        version: number,
+        /// False if the request's `version` did not match.
+        done: plain(bool),
+        /// A node that applied this log index shows it.
+        applied: defaulted(u64),
+    }
 }
 
 request! {
@@ -168,11 +135,5 @@ request! {
         seq: seq,
         /// False unpins it.
         on: true_by_default,
-    }
-}
-
-impl Default for Pin {
-    fn default() -> Self {
-        Self { conversation: CompactString::default(), seq: 0, on: true }
     }
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use super::terms::Terms;
 use crate::current::members::Role;
@@ -11,7 +10,7 @@ use crate::current::messages::Message;
 use crate::current::retention::Retention;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
-use crate::wire::serialize::{is_zero, text_enum};
+use crate::wire::serialize::text_enum;
 use crate::wire::size::text;
 
 text_enum! {
@@ -27,109 +26,74 @@ text_enum! {
     }
 }
 
-/// One conversation in its member's list.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ConversationSummary {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub id: CompactString,
-    pub kind: ConversationKind,
-    /// Its display name.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
-    pub name: Option<CompactString>,
-    /// The user's role.
-    pub role: Role,
-    /// The newest message's sequence.
-    pub tail: u64,
-    /// The newest sequence that the user has read.
-    pub read: u64,
-    /// How many visible messages after `read` are neither silent nor the user's own.
-    pub unread: u64,
-    /// The newest message that is still shown.
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub last: Option<Message>,
-    /// In a direct conversation: the other user, or the user itself in a note to self.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub with: Option<CompactString>,
-    /// How many members it has.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub member_count: u64,
-    /// Present, and false, if the user turned notifications off.
-    #[serde(default = "yes", skip_serializing_if = "is_true")]
-    pub notifications: bool,
-    /// How many of the unread messages mention the user; absent if none does.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub mentions: u64,
-    /// Its picture's address.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Picture))]
-    pub picture: Option<CompactString>,
-    /// The application's own data.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Data))]
-    pub data: BTreeMap<CompactString, CompactString>,
-    /// How often name, picture or data were changed.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub version: u64,
-    /// Messages that are pinned for all, by their sequences.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<schema::Seq>))]
-    pub pins: Vec<u64>,
-    /// The permissions that were set. In `write`, `add` and `change`, `backend` is shown as `admins`; see `may`.
-    #[serde(default, skip_serializing_if = "Terms::are_none")]
-    pub terms: Terms,
-    /// Until when the user may not write, in milliseconds since the Unix epoch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub muted_until_ms: Option<u64>,
-    /// Present, and true, if the user pinned it to the top of the list.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub pinned: bool,
-    /// Present, and true, if the user hid it until the next message.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub hidden: bool,
-    /// Present, and true, if the user marked it as unread.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub marked_unread: bool,
-    /// The newest message cleared for this user only.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub cleared_to: u64,
-    /// How long it keeps its messages; forever by default.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub retention: Option<Retention>,
-    /// The lifetime of messages from now on, in milliseconds: a user's shorter retention in a direct conversation.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub new_ttl_ms: Option<u64>,
-    /// Present, and true, if notifications are off except for messages that mention the user.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[cfg_attr(feature = "schema", schema(default = false))]
-    pub mentions_only: bool,
-    /// With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub active_at_ms: Option<u64>,
-    /// With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since the Unix epoch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub stale_at_ms: Option<u64>,
-    /// With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies up to it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub delivered_to: Option<u64>,
-    /// The backend's label for it in this user's list.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::LabelText))]
-    pub label: Option<CompactString>,
-    /// What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`,
-    /// `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
-    pub may: Option<Vec<CompactString>>,
+response! {
+    /// One conversation in its member's list.
+    pub struct ConversationSummary {
+        id: id,
+        kind: plain(ConversationKind),
+        /// Its display name.
+        name: nullable_text,
+        /// The user's role.
+        role: plain(Role),
+        /// The newest message's sequence.
+        tail: number,
+        /// The newest sequence that the user has read.
+        read: number,
+        /// How many visible messages after `read` are neither silent nor the user's own.
+        unread: number,
+        /// The newest message that is still shown.
+        #[cfg_attr(feature = "schema", schema(required))]
+        last: plain(Option<Message>),
+        /// In a direct conversation: the other user, or the user itself in a note to self.
+        with: optional_id,
+        /// How many members it has.
+        member_count: defaulted(u64),
+        /// Present, and false, if the user turned notifications off.
+        #[serde(default = "yes", skip_serializing_if = "is_true")]
+        notifications: plain(bool),
+        /// How many of the unread messages mention the user; absent if none does.
+        mentions: number_if_set,
+        /// Its picture's address.
+        picture: text_if_set(schema::Picture),
+        /// The application's own data.
+        data: data,
+        /// How often name, picture or data were changed.
+        version: number_if_set,
+        /// Messages that are pinned for all, by their sequences.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pins: described((Vec<u64>) as Vec<schema::Seq>),
+        /// The permissions that were set. In `write`, `add` and `change`, `backend` is shown as `admins`; see `may`.
+        #[serde(default, skip_serializing_if = "Terms::are_none")]
+        terms: plain(Terms),
+        /// Until when the user may not write, in milliseconds since the Unix epoch.
+        muted_until_ms: optional_number,
+        /// Present, and true, if the user pinned it to the top of the list.
+        pinned: flag_if_set,
+        /// Present, and true, if the user hid it until the next message.
+        hidden: flag_if_set,
+        /// Present, and true, if the user marked it as unread.
+        marked_unread: flag_if_set,
+        /// The newest message cleared for this user only.
+        cleared_to: number_if_set,
+        /// How long it keeps its messages; forever by default.
+        retention: optional(Retention),
+        /// The lifetime of messages from now on, in milliseconds: a user's shorter retention in a direct conversation.
+        new_ttl_ms: optional_number,
+        /// Present, and true, if notifications are off except for messages that mention the user.
+        mentions_only: flag,
+        /// With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch.
+        active_at_ms: optional_number,
+        /// With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since the Unix epoch.
+        stale_at_ms: optional_number,
+        /// With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies up to it.
+        delivered_to: optional_number,
+        /// The backend's label for it in this user's list.
+        label: text_if_set(schema::LabelText),
+        /// What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`,
+        /// `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        may: described((Option<Vec<CompactString>>) as Vec<String>),
+    }
 }
 
 impl ConversationSummary {

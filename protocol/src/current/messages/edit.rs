@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Serialize, Serializer};
 
 use super::body::Body;
 use crate::wire::fields::{Fields, FromFields, Refusal};
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::serialize_fields;
@@ -107,7 +106,6 @@ crate::impl_schema!(Edit as WireEdit);
 
 request! {
     /// Recalls a message: its body is deleted, and its sequence stays in use.
-    #[derive(Default)]
     pub struct Recall {
         conversation: id,
         /// The message.
@@ -117,21 +115,16 @@ request! {
     }
 }
 
-/// A message was edited or recalled.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Changed {
-    /// The item in the user's own queue that reports the change.
-    pub seq: u64,
-    /// The change's time, in milliseconds since the Unix epoch.
-    pub at_ms: u64,
-    /// A node that applied this log index shows the change.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
-    /// The message's new version, after an edit with `version` or `streaming`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub version: Option<u64>,
+response! {
+    /// A message was edited or recalled.
+    pub struct Changed {
+        /// The item in the user's own queue that reports the change.
+        seq: number,
+        /// The change's time, in milliseconds since the Unix epoch.
+        at_ms: number,
+        /// A node that applied this log index shows the change.
+        applied: defaulted(u64),
+        /// The message's new version, after an edit with `version` or `streaming`.
+        version: optional_number,
+    }
 }

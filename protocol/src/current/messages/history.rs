@@ -1,44 +1,30 @@
 //! Reading the messages of a conversation or thread.
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use super::message::Message;
 use crate::wire::fields::{Fields, FromFields, Refusal};
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
-/// Reads a conversation's messages. Without `before` and `after`: the newest page.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct History {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The newest messages below this sequence.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub before: Option<u64>,
-    /// The oldest messages above this sequence.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub after: Option<u64>,
-    /// Maximum page size.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::PageLimit))]
-    pub limit: Option<u32>,
-    /// A log index that the node must apply before it responds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub applied: Option<u64>,
-    /// Only the replies in the thread that starts at this message.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub thread: Option<u64>,
-    /// Whether the response has a `mark`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[cfg_attr(feature = "schema", schema(default = false))]
-    pub mark: bool,
+wire_struct! {
+    /// Reads a conversation's messages. Without `before` and `after`: the newest page.
+    pub struct History {
+        conversation: id,
+        /// The newest messages below this sequence.
+        before: optional_number,
+        /// The oldest messages above this sequence.
+        after: optional_number,
+        /// Maximum page size.
+        limit: page_limit,
+        /// A log index that the node must apply before it responds.
+        applied: optional_number,
+        /// Only the replies in the thread that starts at this message.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        thread: described((Option<u64>) as schema::Seq),
+        /// Whether the response has a `mark`.
+        mark: flag,
+    }
 }
 
 impl FromFields for History {
@@ -59,21 +45,16 @@ impl FromFields for History {
     }
 }
 
-/// A page of a conversation's messages.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct HistoryPage {
-    /// Messages in ascending order.
-    pub messages: Vec<Message>,
-    /// Whether there are more in the request's direction.
-    pub more: bool,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
-    /// On request: the resume token that covers this response, for the `cache_mark` of `connect`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Mark))]
-    pub mark: Option<CompactString>,
+response! {
+    /// A page of a conversation's messages.
+    pub struct HistoryPage {
+        /// Messages in ascending order.
+        messages: plain(Vec<Message>),
+        /// Whether there are more in the request's direction.
+        more: plain(bool),
+        /// The log index that the node had applied.
+        applied: defaulted(u64),
+        /// On request: the resume token that covers this response, for the `cache_mark` of `connect`.
+        mark: text_if_set(schema::Mark),
+    }
 }

@@ -274,17 +274,14 @@ impl<'de> Deserialize<'de> for WireBody {
     }
 }
 
-/// A recalled message: its position, without its body.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Recalled {
-    /// The message's sequence in the conversation.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-    /// Who had sent it.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub sender: CompactString,
-    /// When it had been sent, in milliseconds since the Unix epoch.
-    pub at_ms: u64,
+response! {
+    /// A recalled message: its position, without its body.
+    pub struct Recalled {
+        /// The message's sequence in the conversation.
+        seq: seq,
+        /// Who had sent it.
+        sender: id,
+        /// When it had been sent, in milliseconds since the Unix epoch.
+        at_ms: number,
+    }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Serialize, Serializer};
 
 use super::body::Body;
 use crate::current::files::FileRef;
@@ -163,22 +163,18 @@ struct WireSend {
 #[cfg(feature = "schema")]
 crate::impl_schema!(SendMessage as WireSend);
 
-/// The message is in every recipient's queue.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Sent {
-    /// The message's conversation.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message's sequence in it.
-    pub seq: u64,
-    /// The message's time, in milliseconds since the Unix epoch.
-    pub at_ms: u64,
-    /// Whether an earlier attempt had stored it.
-    pub duplicate: bool,
-    /// A node that applied this log index shows the message.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// The message is in every recipient's queue.
+    pub struct Sent {
+        /// The message's conversation.
+        conversation: id,
+        /// The message's sequence in it.
+        seq: number,
+        /// The message's time, in milliseconds since the Unix epoch.
+        at_ms: number,
+        /// Whether an earlier attempt had stored it.
+        duplicate: plain(bool),
+        /// A node that applied this log index shows the message.
+        applied: defaulted(u64),
+    }
 }

@@ -1,16 +1,13 @@
 //! Pulling, pushing and acknowledging a user's queue.
 
 use compact_str::CompactString;
-use serde::{Deserialize, Serialize};
 
 use super::item::Item;
-use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
 request! {
     /// Reads the queue above a sequence.
-    #[derive(Default)]
     pub struct Pull {
         /// Return items after this sequence.
         after: number,
@@ -23,66 +20,52 @@ request! {
     }
 }
 
-/// A page of the queue.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct QueuePage {
-    /// Items in ascending order, without a gap.
-    pub items: Vec<Item>,
-    /// The oldest sequence that the queue still holds.
-    pub head: u64,
-    /// The newest sequence.
-    pub tail: u64,
-    /// Whether there are items above this page.
-    pub more: bool,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
-    /// The resume token to store with the newest item's sequence, and to pass with it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Mark))]
-    pub mark: Option<CompactString>,
+response! {
+    /// A page of the queue.
+    pub struct QueuePage {
+        /// Items in ascending order, without a gap.
+        items: plain(Vec<Item>),
+        /// The oldest sequence that the queue still holds.
+        head: number,
+        /// The newest sequence.
+        tail: number,
+        /// Whether there are items above this page.
+        more: plain(bool),
+        /// The log index that the node had applied.
+        applied: defaulted(u64),
+        /// The resume token to store with the newest item's sequence, and to pass with it.
+        mark: text_if_set(schema::Mark),
+    }
 }
 
-/// The queue's next items.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ItemsPush {
-    /// Consecutive items that continue the previous push.
-    pub items: Vec<Item>,
-    /// The newest sequence of the queue.
-    pub tail: u64,
-    /// The log index that the node had applied.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
-    /// The resume token to store with the newest item's sequence.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Mark))]
-    pub mark: Option<CompactString>,
+response! {
+    /// The queue's next items.
+    pub struct ItemsPush {
+        /// Consecutive items that continue the previous push.
+        items: plain(Vec<Item>),
+        /// The newest sequence of the queue.
+        tail: number,
+        /// The log index that the node had applied.
+        applied: defaulted(u64),
+        /// The resume token to store with the newest item's sequence.
+        mark: text_if_set(schema::Mark),
+    }
 }
 
 request! {
     /// Acknowledges the queue, cumulatively, for this device.
-    #[derive(Default)]
     pub struct Ack {
         /// The highest sequence to acknowledge.
         seq: number,
     }
 }
 
-/// The device's cursor.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Acked {
-    /// The highest sequence that the device has acknowledged.
-    pub cursor: u64,
-    /// A node that applied this log index shows the cursor.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(required))]
-    pub applied: u64,
+response! {
+    /// The device's cursor.
+    pub struct Acked {
+        /// The highest sequence that the device has acknowledged.
+        cursor: number,
+        /// A node that applied this log index shows the cursor.
+        applied: defaulted(u64),
+    }
 }

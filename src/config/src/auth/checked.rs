@@ -3,15 +3,12 @@
 //! A backend sends the same token thousands of times a second, and verifying an Ed25519 signature takes longer than
 //! storing a message. User tokens are checked once per connection and not cached, so users cannot evict entries.
 
-use std::sync::Arc;
-
-use quick_cache::sync::Cache;
 use sha2::{Digest as _, Sha256};
 
 use super::{Claims, Holder, KeyHash, Rights};
 
 /// Approximate capacity; rarely used tokens are evicted.
-const CAPACITY: usize = 1_024;
+pub(super) const CAPACITY: usize = 1_024;
 
 /// A token's SHA-256, so that the cache holds no usable token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -31,24 +28,4 @@ pub(super) struct VerifiedToken {
     /// Its rights, capped by its key's.
     pub(super) rights: Rights,
     pub(super) key: KeyHash,
-}
-
-/// A cache of verified tokens. Their times and keys are rechecked on every use.
-#[derive(Debug)]
-pub(super) struct Checked(Cache<Fingerprint, Arc<VerifiedToken>>);
-
-impl Default for Checked {
-    fn default() -> Self {
-        Self(Cache::new(CAPACITY))
-    }
-}
-
-impl Checked {
-    pub(super) fn get(&self, token: &Fingerprint) -> Option<Arc<VerifiedToken>> {
-        self.0.get(token)
-    }
-
-    pub(super) fn keep(&self, token: Fingerprint, verified: Arc<VerifiedToken>) {
-        self.0.insert(token, verified);
-    }
 }

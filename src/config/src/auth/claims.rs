@@ -11,10 +11,11 @@ use super::{Issuer, KeyHash};
 const END_OF_DATES_S: u64 = 253_402_300_800;
 
 /// A token's privilege level. Each includes the previous ones.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Rights {
     /// Only what its own user may do.
+    #[default]
     User,
     /// The HTTP API for the application's back end: conversations, messages, queues, tokens.
     Backend,

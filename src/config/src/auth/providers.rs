@@ -2,7 +2,6 @@
 
 use jsonwebtoken::dangerous::insecure_decode;
 use jsonwebtoken::{Algorithm, Header};
-use roost_cluster::host::unix_ms;
 use serde_json::Value;
 
 use super::claims::Claims;
@@ -14,18 +13,13 @@ const LOGOUT_EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 const EVENT_TYPES: [&str; 2] = ["logout+jwt", "secevent+jwt"];
 
 /// The operator's restrictions on identity providers' tokens.
+#[derive(Default)]
 pub(super) struct ProviderRules {
     /// The accepted values of `iss`; empty if it is not checked.
     issuers: Vec<String>,
     /// The accepted values of `client_id` in a token without `aud`; empty if it needs neither.
     pub(super) clients: Vec<String>,
     max_rights: Rights,
-}
-
-impl Default for ProviderRules {
-    fn default() -> Self {
-        Self { issuers: Vec::new(), clients: Vec::new(), max_rights: Rights::User }
-    }
 }
 
 impl ProviderRules {
@@ -67,11 +61,6 @@ impl Verifier {
     /// `has_all_sets` is false while some key set has never been loaded.
     ///
     /// The claims are read without a signature, only to choose between a final and a retryable refusal.
-    pub fn may_need_provider_key(&self, token: &str, why: AuthError, has_all_sets: bool) -> bool {
-        self.may_need_provider_key_at(token, why, has_all_sets, unix_ms())
-    }
-
-    /// [`Self::may_need_provider_key`] at a given time, in milliseconds since the Unix epoch.
     pub fn may_need_provider_key_at(
         &self,
         token: &str,

@@ -384,7 +384,12 @@ fn only_a_token_that_a_missing_provider_key_could_make_valid_waits_for_one() {
         jsonwebtoken::encode(&header, &claims, &next.encoding).unwrap()
     };
     let waits = |token: String, has_all_sets| {
-        verifier.may_need_provider_key(&token, verifier.verify(&token).unwrap_err(), has_all_sets)
+        verifier.may_need_provider_key_at(
+            &token,
+            verifier.verify(&token).unwrap_err(),
+            has_all_sets,
+            unix_ms(),
+        )
     };
     assert!(waits(token(Some(&next.kid), "ours", now_s + 600), true));
     assert!(waits(token(None, "ours", now_s + 600), true));

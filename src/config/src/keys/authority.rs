@@ -85,7 +85,7 @@ fn is_key_of(key: &KeyPair, ca: &CertificateDer<'_>) -> bool {
         .is_ok_and(|(_, ca)| *ca.public_key().subject_public_key.data == *key.der_bytes())
 }
 
-fn read_key(path: &Path) -> Result<KeyPair, KeyError> {
+pub(super) fn read_key(path: &Path) -> Result<KeyPair, KeyError> {
     KeyPair::from_pem(&read_secret(path)?).map_err(|_| malformed(path, "a private key in PEM"))
 }
 

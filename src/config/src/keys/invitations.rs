@@ -172,10 +172,12 @@ impl ClusterKeys {
 
     /// Whether [`ClusterKeys::retire_keys_with`] was called for an invitation.
     pub fn retires_keys(&self, secret: &str) -> Result<bool, KeyError> {
+        Ok(self.find_invitation(secret)?.is_some_and(|it| it.retires_keys))
+    }
+
+    fn find_invitation(&self, secret: &str) -> Result<Option<Invitation>, KeyError> {
         let secret = digest(secret);
-        self.change_invitations(|all| {
-            all.iter().any(|one| one.secret == secret && one.retires_keys)
-        })
+        self.change_invitations(|all| all.iter().find(|one| one.secret == secret).cloned())
     }
 
     /// Ends all invitations, and returns how many there were.
@@ -188,11 +190,7 @@ impl ClusterKeys {
     /// # Errors
     /// [`InvitationError::Unknown`], or the invitations cannot be read.
     pub fn provenance(&self, secret: &str) -> Result<Option<String>, InvitationError> {
-        let secret = digest(secret);
-        let found = self.change_invitations(|all| {
-            all.iter().find(|one| one.secret == secret).map(|one| one.provenance.clone())
-        });
-        found?.ok_or(InvitationError::Unknown)
+        Ok(self.find_invitation(secret)?.ok_or(InvitationError::Unknown)?.provenance)
     }
 
     /// The node that an invitation replaces, if any.
@@ -200,11 +198,7 @@ impl ClusterKeys {
     /// # Errors
     /// [`InvitationError::Unknown`], or the invitations cannot be read.
     pub fn replaces(&self, secret: &str) -> Result<Option<u64>, InvitationError> {
-        let secret = digest(secret);
-        let found = self.change_invitations(|all| {
-            all.iter().find(|one| one.secret == secret).map(|one| one.replaces)
-        });
-        found?.ok_or(InvitationError::Unknown)
+        Ok(self.find_invitation(secret)?.ok_or(InvitationError::Unknown)?.replaces)
     }
 
     /// Exchanges a secret for a certificate of a node's public key. `next` is the lowest assignable node ID, above those

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use rcgen::KeyPair;
 use zeroize::Zeroizing;
 
+use super::authority::read_key;
 use super::{
-    ClusterKeys, KeyError, MAKING, lock, make_folder, malformed, read_secret, remove_if_there,
-    replace, sync_folder, tokens,
+    ClusterKeys, KeyError, MAKING, lock, make_folder, remove_if_there, replace, sync_folder, tokens,
 };
 
 /// The file of the node's private key, until the key is certified.
@@ -69,8 +69,7 @@ impl Newcomer {
 /// Makes a private key in this file, unless there is one.
 pub(super) fn own_key(path: &Path) -> Result<KeyPair, KeyError> {
     if path.exists() {
-        return KeyPair::from_pem(&read_secret(path)?)
-            .map_err(|_| malformed(path, "a private key in PEM"));
+        return read_key(path);
     }
     let key = KeyPair::generate()?;
     replace(path, Zeroizing::new(key.serialize_pem()).as_bytes())?;

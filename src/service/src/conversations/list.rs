@@ -35,7 +35,6 @@ use crate::{Backend, Service};
 impl Write for Arrange {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let Self { pinned, hidden, unread, cleared_to, .. } = *self;
-        // A `Wish` command updates a member's preferences for a conversation.
         Ok(Command::SetPreferences {
             user: by.user.clone(),
             conversation: conversation_id(&self.conversation)?,

@@ -7,49 +7,38 @@ pub(crate) mod admin;
 use std::collections::BTreeMap;
 
 use roost_protocol::{self as protocol, CompactString, ErrorBody, build};
+use roost_storage::conversations as stored;
 use roost_storage::governance::{Allowed, Controls, Governance, Permission};
 
 use crate::convert::user_id;
 use crate::errors::field;
 
 /// A conversation's kind, for the store.
-pub(crate) fn conversation_kind(
-    kind: protocol::ConversationKind,
-) -> roost_storage::conversations::ConversationKind {
+pub(crate) fn conversation_kind(kind: protocol::ConversationKind) -> stored::ConversationKind {
     match kind {
-        protocol::ConversationKind::Direct => {
-            roost_storage::conversations::ConversationKind::Direct
-        }
-        protocol::ConversationKind::Group => roost_storage::conversations::ConversationKind::Group,
-        protocol::ConversationKind::Channel => {
-            roost_storage::conversations::ConversationKind::Channel
-        }
+        protocol::ConversationKind::Direct => stored::ConversationKind::Direct,
+        protocol::ConversationKind::Group => stored::ConversationKind::Group,
+        protocol::ConversationKind::Channel => stored::ConversationKind::Channel,
     }
 }
 
 /// A conversation's kind, for clients.
-pub(crate) fn conversation_kind_out(
-    kind: roost_storage::conversations::ConversationKind,
-) -> protocol::ConversationKind {
+pub(crate) fn conversation_kind_out(kind: stored::ConversationKind) -> protocol::ConversationKind {
     match kind {
-        roost_storage::conversations::ConversationKind::Direct => {
-            protocol::ConversationKind::Direct
-        }
-        roost_storage::conversations::ConversationKind::Group => protocol::ConversationKind::Group,
-        roost_storage::conversations::ConversationKind::Channel => {
-            protocol::ConversationKind::Channel
-        }
+        stored::ConversationKind::Direct => protocol::ConversationKind::Direct,
+        stored::ConversationKind::Group => protocol::ConversationKind::Group,
+        stored::ConversationKind::Channel => protocol::ConversationKind::Channel,
     }
 }
 
 /// A conversation's permissions, for the store.
-pub(crate) fn terms(terms: protocol::Terms) -> roost_storage::conversations::Terms {
+pub(crate) fn terms(terms: protocol::Terms) -> stored::Terms {
     let who = |who| match who {
-        protocol::Who::Members => roost_storage::conversations::Who::Members,
-        protocol::Who::Admins => roost_storage::conversations::Who::Admins,
+        protocol::Who::Members => stored::Who::Members,
+        protocol::Who::Admins => stored::Who::Admins,
     };
     let protocol::Terms { write, add, change, history, join, .. } = terms;
-    roost_storage::conversations::Terms {
+    stored::Terms {
         write: write.map(who),
         add: add.map(who),
         change: change.map(who),
@@ -89,15 +78,12 @@ pub(crate) fn governance(
 }
 
 /// A conversation's permissions, for clients.
-pub(crate) fn terms_out(
-    terms: roost_storage::conversations::Terms,
-    controls: &Controls,
-) -> protocol::Terms {
+pub(crate) fn terms_out(terms: stored::Terms, controls: &Controls) -> protocol::Terms {
     let who = |who| match who {
-        roost_storage::conversations::Who::Members => protocol::Who::Members,
-        roost_storage::conversations::Who::Admins => protocol::Who::Admins,
+        stored::Who::Members => protocol::Who::Members,
+        stored::Who::Admins => protocol::Who::Admins,
     };
-    let roost_storage::conversations::Terms { write, add, change, hides_past, is_open } = terms;
+    let stored::Terms { write, add, change, hides_past, is_open } = terms;
     let past = |hides| if hides { protocol::Past::Joined } else { protocol::Past::All };
     let mut terms = build!(protocol::Terms {
         slow_ms: controls.slow_ms,

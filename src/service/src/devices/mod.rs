@@ -9,29 +9,26 @@ mod admin;
 mod logout;
 
 use roost_protocol as protocol;
+use roost_storage::devices as stored;
 
 pub(crate) use self::logout::key_setting as logout_key_setting;
 
 /// A device's kind, for the store.
-pub(crate) fn device_kind(kind: protocol::DeviceKind) -> roost_storage::devices::DeviceKind {
+pub(crate) fn device_kind(kind: protocol::DeviceKind) -> stored::DeviceKind {
     match kind {
-        protocol::DeviceKind::App => roost_storage::devices::DeviceKind::App,
-        protocol::DeviceKind::Web => roost_storage::devices::DeviceKind::Web,
-        protocol::DeviceKind::OfficialAccount => {
-            roost_storage::devices::DeviceKind::OfficialAccount
-        }
-        protocol::DeviceKind::MiniProgram => roost_storage::devices::DeviceKind::MiniProgram,
+        protocol::DeviceKind::App => stored::DeviceKind::App,
+        protocol::DeviceKind::Web => stored::DeviceKind::Web,
+        protocol::DeviceKind::OfficialAccount => stored::DeviceKind::OfficialAccount,
+        protocol::DeviceKind::MiniProgram => stored::DeviceKind::MiniProgram,
     }
 }
 
 /// A device's kind, for clients.
-pub fn device_kind_out(kind: roost_storage::devices::DeviceKind) -> protocol::DeviceKind {
+pub fn device_kind_out(kind: stored::DeviceKind) -> protocol::DeviceKind {
     match kind {
-        roost_storage::devices::DeviceKind::App => protocol::DeviceKind::App,
-        roost_storage::devices::DeviceKind::Web => protocol::DeviceKind::Web,
-        roost_storage::devices::DeviceKind::OfficialAccount => {
-            protocol::DeviceKind::OfficialAccount
-        }
-        roost_storage::devices::DeviceKind::MiniProgram => protocol::DeviceKind::MiniProgram,
+        stored::DeviceKind::App => protocol::DeviceKind::App,
+        stored::DeviceKind::Web => protocol::DeviceKind::Web,
+        stored::DeviceKind::OfficialAccount => protocol::DeviceKind::OfficialAccount,
+        stored::DeviceKind::MiniProgram => protocol::DeviceKind::MiniProgram,
     }
 }

@@ -2,9 +2,9 @@
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
-use prometheus_client::registry::Registry;
 
 use super::Gauge64;
+use super::register::metrics;
 use crate::Service;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -12,35 +12,19 @@ struct SourceLabels {
     source: &'static str,
 }
 
-/// The gauges.
-#[derive(Debug, Default)]
-pub struct CertificateMetrics {
-    expiry: Family<SourceLabels, Gauge64>,
-    lifetime: Family<SourceLabels, Gauge64>,
-    cluster_expiry: Gauge64,
+metrics! {
+    /// The gauges.
+    pub struct CertificateMetrics {
+        expiry: Family<SourceLabels, Gauge64> = "certificate_expiry_timestamp_seconds",
+            "Expiry time of the HTTPS certificate in use, in seconds since the Unix epoch; 0 until ACME has issued one";
+        lifetime: Family<SourceLabels, Gauge64> = "certificate_lifetime_seconds",
+            "Length of the validity period of the HTTPS certificate in use, in seconds";
+        cluster_expiry: Gauge64 = "cluster_certificate_expiry_timestamp_seconds",
+            "Expiry time of the cluster's CA or of this node's certificate, whichever is earlier, in seconds since the Unix epoch; 0 if unknown";
+    }
 }
 
 impl CertificateMetrics {
-    pub(super) fn register(&self, registry: &mut Registry) {
-        registry.register(
-            "certificate_expiry_timestamp_seconds",
-            "Expiry time of the HTTPS certificate in use, in seconds since the Unix epoch; 0 until ACME has \
-             issued one",
-            self.expiry.clone(),
-        );
-        registry.register(
-            "certificate_lifetime_seconds",
-            "Length of the validity period of the HTTPS certificate in use, in seconds",
-            self.lifetime.clone(),
-        );
-        registry.register(
-            "cluster_certificate_expiry_timestamp_seconds",
-            "Expiry time of the cluster's CA or of this node's certificate, whichever is earlier, in seconds since the \
-             Unix epoch; 0 if unknown",
-            self.cluster_expiry.clone(),
-        );
-    }
-
     /// Reads the certificate that is in use now.
     pub(crate) fn refresh(&self, service: &Service) {
         self.cluster_expiry.set(service.certificates_end_ms.lock().unwrap_or(0) / 1_000);

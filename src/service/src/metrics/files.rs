@@ -2,81 +2,36 @@
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use roost_cluster::FileStatus;
 use roost_storage::files::bucket::BucketState;
 
-/// The gauges and counters.
-#[derive(Debug, Default)]
-pub(super) struct FileMetrics {
-    bytes: Gauge,
-    bucket_bytes: Gauge,
-    waiting_bytes: Gauge,
-    lost_objects: Gauge,
-    pending: Gauge,
-    unavailable: Gauge,
-    transfers: Gauge,
-    free_inodes: Gauge,
-    fetched: Counter,
-    corrupt: Counter,
-    failed: Counter,
+use super::register::metrics;
+
+metrics! {
+    /// The gauges and counters.
+    pub(super) struct FileMetrics {
+        bytes: Gauge = "files_bytes", "Disk space that uploaded files take at this node";
+        bucket_bytes: Gauge = "files_bucket_bytes", "Length of the cluster's files in the bucket";
+        waiting_bytes: Gauge = "files_waiting_bytes",
+            "Length of the files that have yet to move to the bucket or return, including those that are too young";
+        lost_objects: Gauge = "file_objects_lost",
+            "Objects that this node has found missing or corrupt in the bucket";
+        pending: Gauge = "files_pending", "Files of which this node may still lack parts";
+        unavailable: Gauge = "file_parts_unavailable",
+            "Parts of files of which no reachable node has an intact copy";
+        transfers: Gauge = "file_transfers", "Uploads and downloads in progress";
+        free_inodes: Gauge = "files_free_inodes",
+            "Inodes that parts of files may still take; -1 without a limit";
+        fetched: Counter = "file_parts_fetched",
+            "Parts of files that this node fetched from its peers";
+        corrupt: Counter = "file_parts_corrupt",
+            "Parts of files that were found corrupt at this node";
+        failed: Counter = "file_part_errors",
+            "Parts of files that this node could not write or remove";
+    }
 }
 
 impl FileMetrics {
-    pub(super) fn register(&self, registry: &mut Registry) {
-        registry.register(
-            "files_bytes",
-            "Disk space that uploaded files take at this node",
-            self.bytes.clone(),
-        );
-        registry.register(
-            "files_bucket_bytes",
-            "Length of the cluster's files in the bucket",
-            self.bucket_bytes.clone(),
-        );
-        registry.register("files_waiting_bytes", "Length of the files that have yet to move to the bucket or return, including those that are too young", self.waiting_bytes.clone());
-        registry.register(
-            "file_objects_lost",
-            "Objects that this node has found missing or corrupt in the bucket",
-            self.lost_objects.clone(),
-        );
-        registry.register(
-            "files_pending",
-            "Files of which this node may still lack parts",
-            self.pending.clone(),
-        );
-        registry.register(
-            "file_parts_unavailable",
-            "Parts of files of which no reachable node has an intact copy",
-            self.unavailable.clone(),
-        );
-        registry.register(
-            "file_transfers",
-            "Uploads and downloads in progress",
-            self.transfers.clone(),
-        );
-        registry.register(
-            "files_free_inodes",
-            "Inodes that parts of files may still take; -1 without a limit",
-            self.free_inodes.clone(),
-        );
-        registry.register(
-            "file_parts_fetched",
-            "Parts of files that this node fetched from its peers",
-            self.fetched.clone(),
-        );
-        registry.register(
-            "file_parts_corrupt",
-            "Parts of files that were found corrupt at this node",
-            self.corrupt.clone(),
-        );
-        registry.register(
-            "file_part_errors",
-            "Parts of files that this node could not write or remove",
-            self.failed.clone(),
-        );
-    }
-
     pub(super) fn refresh_bucket(&self, state: &BucketState) {
         self.bucket_bytes.set(state.in_bucket().bytes.try_into().unwrap_or(i64::MAX));
         self.waiting_bytes.set(state.waiting().bytes.try_into().unwrap_or(i64::MAX));

@@ -6,8 +6,9 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use roost_cluster::{Cluster, Unfit};
+
+use super::register::metrics;
 
 type Seconds = Gauge<f64, AtomicU64>;
 
@@ -17,68 +18,30 @@ struct Labels {
     name: String,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct JobMetrics {
-    unhealthy: Family<Labels, Gauge>,
-    failures: Family<Labels, Counter>,
-    since_success: Family<Labels, Seconds>,
-    erasure_overdue: Gauge,
-    no_recovery_copy: Gauge,
-    disk_stall: Seconds,
-    disk_hung: Gauge,
-    prefetched: Counter,
-    missed: Counter,
+metrics! {
+    pub(super) struct JobMetrics {
+        unhealthy: Family<Labels, Gauge> = "job_unhealthy",
+            "1 while the background job keeps failing or is overdue";
+        failures: Family<Labels, Counter> = "job_failures",
+            "Panics and errors of the background job";
+        since_success: Family<Labels, Seconds> = "job_last_success_age_seconds",
+            "Time since the background job last finished a step without an error, in seconds";
+        erasure_overdue: Gauge = "erasure_overdue",
+            "1 while deleted text may have stayed in this node's files past the erasure deadline";
+        no_recovery_copy: Gauge = "no_recovery_copy",
+            "1 while this node runs on sled without disk space for the copy that protects it from a power loss";
+        disk_stall: Seconds = "disk_stall_seconds",
+            "How long this node's disk has completed none of the waiting writes, in seconds";
+        disk_hung: Gauge = "disk_hung",
+            "1 while this node does not serve because its disk completes no write";
+        prefetched: Counter = "apply_prefetched_reads",
+            "Reads from the store's tables that were made concurrently, before an entry was applied";
+        missed: Counter = "apply_missed_reads",
+            "Reads from the store's tables that were made one at a time, while an entry was being applied";
+    }
 }
 
 impl JobMetrics {
-    pub(super) fn register(&self, registry: &mut Registry) {
-        registry.register(
-            "job_unhealthy",
-            "1 while the background job keeps failing or is overdue",
-            self.unhealthy.clone(),
-        );
-        registry.register(
-            "job_failures",
-            "Panics and errors of the background job",
-            self.failures.clone(),
-        );
-        registry.register(
-            "job_last_success_age_seconds",
-            "Time since the background job last finished a step without an error, in seconds",
-            self.since_success.clone(),
-        );
-        registry.register(
-            "erasure_overdue",
-            "1 while deleted text may have stayed in this node's files past the erasure deadline",
-            self.erasure_overdue.clone(),
-        );
-        registry.register(
-            "no_recovery_copy",
-            "1 while this node runs on sled without disk space for the copy that protects it from a power loss",
-            self.no_recovery_copy.clone(),
-        );
-        registry.register(
-            "disk_stall_seconds",
-            "How long this node's disk has completed none of the waiting writes, in seconds",
-            self.disk_stall.clone(),
-        );
-        registry.register(
-            "disk_hung",
-            "1 while this node does not serve because its disk completes no write",
-            self.disk_hung.clone(),
-        );
-        registry.register(
-            "apply_prefetched_reads",
-            "Reads from the store's tables that were made concurrently, before an entry was applied",
-            self.prefetched.clone(),
-        );
-        registry.register(
-            "apply_missed_reads",
-            "Reads from the store's tables that were made one at a time, while an entry was being applied",
-            self.missed.clone(),
-        );
-    }
-
     pub(super) fn refresh(&self, cluster: &Cluster) {
         self.unhealthy.clear();
         self.failures.clear();

@@ -3,10 +3,11 @@
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
-use prometheus_client::registry::Registry;
+use prometheus_client::registry::Metric;
 use roost_outbound::Health;
 
 use super::Gauge64;
+use super::register::{Exported, metrics};
 use crate::outbound::{PUSH, WECHAT};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -24,6 +25,12 @@ struct OutcomeLabels {
 #[derive(Debug, Default)]
 pub struct Outcomes(Family<OutcomeLabels, Counter>);
 
+impl Exported for Outcomes {
+    fn handle(&self) -> impl Metric {
+        self.0.clone()
+    }
+}
+
 impl Outcomes {
     pub fn add(&self, name: &str, outcome: &'static str, count: usize) {
         self.0
@@ -36,15 +43,24 @@ impl Outcomes {
     }
 }
 
-#[derive(Debug, Default)]
-pub struct OutboundMetrics {
-    pub push: Outcomes,
-    pub wechat: Outcomes,
-    pub callbacks: Outcomes,
-    waiting: Family<NameLabels, Gauge64>,
-    /// Whether credentials are rejected: for push senders, and for WeChat bridges.
-    rejected: [Family<NameLabels, Gauge64>; 2],
-    failing: Family<[(&'static str, String); 2], Gauge64>,
+metrics! {
+    pub struct OutboundMetrics {
+        failing: Family<[(&'static str, String); 2], Gauge64> = "outbound_failing",
+            "1 while calls to an outside service keep failing; `caller` is webhook, filter, push, wechat, bucket, file_bucket, traces, acme or jwks";
+        pub push: Outcomes = "push_notifications",
+            "Notifications of each push sender: delivered, failed (and retried), dropped, collapsed, or removed with a dead token";
+        waiting: Family<NameLabels, Gauge64> = "push_waiting",
+            "Notifications that wait for their first or next attempt";
+        /// Whether credentials are rejected: for push senders, and for WeChat bridges.
+        push_rejected: Family<NameLabels, Gauge64> = "push_credentials_rejected",
+            "1 while a push service rejects a sender's credentials";
+        pub callbacks: Outcomes = "wechat_callbacks",
+            "Callbacks of each official account: stored, repeated, refused, ignored, invalid or uncommitted";
+        pub wechat: Outcomes = "wechat_replies",
+            "Replies of each official account: delivered, failed (and retried), held or dropped";
+        wechat_rejected: Family<NameLabels, Gauge64> = "wechat_credentials_rejected",
+            "1 while WeChat rejects an account's credentials, or the account lacks permission";
+    }
 }
 
 impl OutboundMetrics {
@@ -55,55 +71,18 @@ impl OutboundMetrics {
 
     pub(crate) fn refresh(&self, health: &Health) {
         self.failing.clear();
-        self.rejected.iter().for_each(Family::clear);
+        self.push_rejected.clear();
+        self.wechat_rejected.clear();
         for ((caller, name), monitor) in health.all() {
             let labels = [("caller", caller.to_owned()), ("name", name.clone())];
             self.failing.get_or_create(&labels).set((!monitor.findings().is_empty()).into());
-            if let Some(index) = [PUSH, WECHAT].iter().position(|it| *it == caller) {
-                self.rejected[index]
-                    .get_or_create(&NameLabels { name })
-                    .set(monitor.is_rejected().into());
-            }
+            let rejected = match caller {
+                PUSH => &self.push_rejected,
+                WECHAT => &self.wechat_rejected,
+                _ => continue,
+            };
+            rejected.get_or_create(&NameLabels { name }).set(monitor.is_rejected().into());
         }
-    }
-
-    pub(super) fn register(&self, registry: &mut Registry) {
-        let Self { push, wechat, callbacks, waiting, rejected, failing } = self;
-        registry.register(
-            "outbound_failing",
-            "1 while calls to an outside service keep failing; `caller` is webhook, filter, push, wechat, bucket, file_bucket, traces, acme or jwks",
-            failing.clone(),
-        );
-        registry.register(
-            "push_notifications",
-            "Notifications of each push sender: delivered, failed (and retried), dropped, collapsed, or removed with a dead token",
-            push.0.clone(),
-        );
-        registry.register(
-            "push_waiting",
-            "Notifications that wait for their first or next attempt",
-            waiting.clone(),
-        );
-        registry.register(
-            "push_credentials_rejected",
-            "1 while a push service rejects a sender's credentials",
-            rejected[0].clone(),
-        );
-        registry.register(
-            "wechat_callbacks",
-            "Callbacks of each official account: stored, repeated, refused, ignored, invalid or uncommitted",
-            callbacks.0.clone(),
-        );
-        registry.register(
-            "wechat_replies",
-            "Replies of each official account: delivered, failed (and retried), held or dropped",
-            wechat.0.clone(),
-        );
-        registry.register(
-            "wechat_credentials_rejected",
-            "1 while WeChat rejects an account's credentials, or the account lacks permission",
-            rejected[1].clone(),
-        );
     }
 
     #[cfg(test)]

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
+use prometheus_client::registry::Metric;
 use tokio::time::Instant;
+
+use super::register::Exported;
 
 /// For how long an event is recent.
 const RECENT: Duration = Duration::from_secs(30);
@@ -12,8 +15,14 @@ const RECENT: Duration = Duration::from_secs(30);
 /// Counts events that an operator is warned of while they go on.
 #[derive(Debug, Default)]
 pub struct RecentCounter {
-    pub(super) total: Counter,
+    total: Counter,
     last: Mutex<Option<Instant>>,
+}
+
+impl Exported for RecentCounter {
+    fn handle(&self) -> impl Metric {
+        self.total.clone()
+    }
 }
 
 impl RecentCounter {

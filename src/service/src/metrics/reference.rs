@@ -92,10 +92,14 @@ fn collect_names(path: &Path, names: &mut BTreeSet<String>) {
     }
     let source = fs::read_to_string(path).expect("sources are UTF-8");
     let code = source.split("#[cfg(test)]").next().unwrap_or_default();
-    if !code.contains("prometheus_client") && !code.contains("Registry") {
+    let has_table = code.contains("\nmetrics! {");
+    if !has_table && !code.contains("prometheus_client") && !code.contains("Registry") {
         return;
     }
     // The parts alternate between code and string literals, but for quotes in comments.
+    let tables = code.split("\nmetrics! {").skip(1).filter_map(|rest| rest.split("\n}").next());
+    let rows = tables.flat_map(|table| table.split(" = \"").skip(1));
+    names.extend(rows.filter_map(|row| row.split('"').next()).map(|name| format!("roost_{name}")));
     let parts: Vec<&str> = code.split('"').collect();
     for pair in parts.windows(2) {
         let (before, name) = (pair[0].trim_end(), pair[1]);

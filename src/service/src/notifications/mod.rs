@@ -50,7 +50,6 @@ impl Write for SetNotifications {
         let (user, conversation) = (by.user.clone(), conversation_id(&self.conversation)?);
         Ok(match self.mentions && !self.on {
             true => Command::NotifyOfMentions { user, conversation },
-            // A `Wish` command updates a member's preferences for a conversation.
             false => Command::SetPreferences {
                 user,
                 conversation,

@@ -52,13 +52,11 @@ pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), ErrorBody> {
 }
 
 /// A retention, for clients.
-pub(crate) fn retention_out(retention: roost_storage::retention::Retention) -> protocol::Retention {
+pub(crate) fn retention_out(retention: Retention) -> protocol::Retention {
     match retention {
-        roost_storage::retention::Retention::Forever => protocol::Retention::Forever,
-        roost_storage::retention::Retention::Ttl { ttl_ms } => protocol::Retention::Ttl { ttl_ms },
-        roost_storage::retention::Retention::UntilDelivered { .. } => {
-            protocol::Retention::UntilDelivered
-        }
+        Retention::Forever => protocol::Retention::Forever,
+        Retention::Ttl { ttl_ms } => protocol::Retention::Ttl { ttl_ms },
+        Retention::UntilDelivered { .. } => protocol::Retention::UntilDelivered,
     }
 }
 

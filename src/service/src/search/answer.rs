@@ -197,7 +197,7 @@ fn search_error(why: FindError) -> ErrorBody {
         FindError::Query(why @ QueryError::Empty) => {
             bad_request(why.to_string()).because(Reason::SearchNoWord)
         }
-        FindError::Query(why @ (QueryError::ShortPrefix | QueryError::CommonPrefix)) => {
+        FindError::Query(why @ QueryError::ShortPrefix) => {
             bad_request(why.to_string()).because(Reason::SearchShortPrefix)
         }
         FindError::Installing => error(ErrorCode::NotAvailable, why.to_string()),

@@ -16,7 +16,7 @@ use crate::planted::Bug;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::Tx;
 use crate::store::{keys, metadata, records};
-use crate::{Fault, codec, planted, version};
+use crate::{Fault, codec, planted};
 
 /// A batch that was applied.
 #[derive(Debug, Serialize, Deserialize)]
@@ -111,9 +111,6 @@ fn is_early(header: Pipelined, newest: Option<&Session>) -> Result<bool, Fault> 
 }
 
 fn unsettled_session(tx: &Tx<'_>, origin: u64, batch: u64) -> Result<Option<Session>, Fault> {
-    if tx.before(version::PIPELINING) {
-        return Ok(None);
-    }
     let found = tx.metadata_at(&keys::unsettled_batch(origin, batch))?;
     Ok(found.as_deref().map(decode_session).transpose()?.filter(|it| it.batch == batch))
 }

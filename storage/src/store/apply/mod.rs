@@ -140,3 +140,12 @@ pub(crate) fn check_size(what: &str, size: usize, max: usize) -> Result<(), Reje
     }
     Err(Rejection::TooLarge(format!("{what}: {size}, at most {max}")))
 }
+
+/// Checks the length of an optional text or value.
+pub(crate) fn check_len(
+    what: &str,
+    value: Option<impl AsRef<[u8]>>,
+    max: usize,
+) -> Result<(), Rejection> {
+    check_size(what, value.map_or(0, |value| value.as_ref().len()), max)
+}

@@ -421,7 +421,7 @@ fn compare_activity_order(
     let mut listed: Vec<Activity> = Vec::new();
     loop {
         let (page, more) = store
-            .view(|view| view.conversations_by_activity(who, listed.last(), size, now_ms))
+            .view(|view| view.labelled_by_activity((who, None), listed.last(), size, now_ms))
             .unwrap();
         for (position, summary) in page {
             let members = model.members(&position.id);
