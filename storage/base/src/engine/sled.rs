@@ -17,6 +17,9 @@
 //! - A power loss can leave files that lack flushed data, or on which opening fails or never ends. So a marker file shows
 //!   that it was not closed, and the cold tier keeps a copy from which it is rebuilt.
 //! - It neither erases old values nor returns their space, so [`Engine::clear`] starts with new files.
+//! - Its cache ignores its capacity, so [`pages`] bounds it.
+
+mod pages;
 
 use std::collections::HashSet;
 use std::ffi::OsString;
@@ -28,6 +31,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::{MappedRwLockReadGuard, Mutex, RwLock, RwLockReadGuard};
 
+use self::pages::Pages;
 use super::{Change, Direction, Engine, Visitor, batches, cannot_open, is_loss, visit_pairs};
 use crate::Fault;
 use crate::fs::real::sync_folder;
@@ -57,6 +61,7 @@ pub struct SledEngine {
 
 struct Database {
     db: sled::Db,
+    pages: Pages,
     config: sled::Config,
     /// Approximate bytes submitted since the last flush.
     unflushed_bytes: AtomicUsize,
@@ -201,17 +206,22 @@ fn prepare_folder(folder: &Path) -> io::Result<()> {
 
 impl Database {
     fn open(path: &Path, cache_bytes: usize) -> Result<Self, Fault> {
-        let config =
-            sled::Config::new().path(path).cache_capacity(cache_bytes as u64).flush_every_ms(None);
+        let config = sled::Config::new()
+            .path(path)
+            .cache_capacity(pages::CACHE_CAPACITY)
+            .flush_every_ms(None);
         super::await_unlocked(&path.join("db"))?;
         prepare_folder(path)
             .map_err(|error| Fault::io(format!("prepare {}", path.display()), error))?;
         let db = config.open().map_err(|error| cannot_open(path, error.into()))?;
         let files = Files::open(path)
             .map_err(|error| Fault::io(format!("open the files in {}", path.display()), error))?;
+        let pages =
+            Pages::open(&db, cache_bytes).map_err(|error| cannot_open(path, error.into()))?;
         OPEN_DATABASES.fetch_add(1, Ordering::SeqCst);
         Ok(Self {
             db,
+            pages,
             config,
             unflushed_bytes: AtomicUsize::new(0),
             failed: AtomicBool::new(false),
@@ -221,6 +231,9 @@ impl Database {
 
     fn apply(&self, changes: Vec<Change>) -> sled::Result<()> {
         let bytes = changes.iter().map(|change| change.size() + PAGE_BYTES).sum();
+        // Sorted changes mostly share their pages.
+        self.pages.found(changes.first().map_or(0, Change::size))?;
+        changes.iter().try_for_each(|change| self.pages.passed(change.size()))?;
         let mut batch = sled::Batch::default();
         for change in changes {
             match change {
@@ -264,7 +277,10 @@ impl Drop for Database {
 
 impl Engine for SledEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        Ok(self.database()?.db.get(key)?.map(|value| value.to_vec()))
+        let database = self.database()?;
+        let value = database.db.get(key)?.map(|value| value.to_vec());
+        database.pages.found(key.len() + value.as_ref().map_or(0, Vec::len))?;
+        Ok(value)
     }
 
     fn visit(
@@ -279,7 +295,14 @@ impl Engine for SledEngine {
         }
         let range = (Bound::Included(start), Bound::Excluded(end));
         let database = self.database()?;
-        visit_pairs(database.db.range::<&[u8], _>(range).map(|pair| Ok(pair?)), direction, visitor)
+        let mut is_first = true;
+        let pairs = database.db.range::<&[u8], _>(range).map(|pair| {
+            let (key, value) = pair?;
+            let count = if std::mem::take(&mut is_first) { Pages::found } else { Pages::passed };
+            count(&database.pages, key.len() + value.len())?;
+            Ok((key, value))
+        });
+        visit_pairs(pairs, direction, visitor)
     }
 
     fn write(&self, changes: Vec<Change>) -> Result<(), Fault> {
