@@ -10,7 +10,6 @@ use crate::{Fault, files, reports};
 /// The meaning of a log entry never changes: one node replays today what another applied before an upgrade. New behaviour
 /// in `apply` therefore depends on the active version, which [`Command::Activate`](crate::command::Command::Activate) raises once
 /// all nodes support it. A version that introduced unrelated features has a name for each that the code checks.
-/// `docs/storage.md` lists all changes.
 pub mod version {
 
     /// The version of a new store.
@@ -152,6 +151,10 @@ pub mod version {
 
     /// Nothing leaks or is lost under the default settings.
     pub const SAFE_DEFAULTS: u32 = 22;
+    /// New members of a fast-growing conversation advance its conversion to a stream.
+    pub const PACED_CONVERSION: u32 = SAFE_DEFAULTS;
+    /// Peers ask each other before they rebuild their engines.
+    pub const REBUILD_TURNS: u32 = SAFE_DEFAULTS;
 
     /// The previous release's version. Below it, a node replays, votes and replicates, but serves no client, and the leader
     /// proposes only an activation. So only `apply` needs to know older versions.

@@ -26,7 +26,7 @@ use crate::store::tx::{Head, Refusal, Tx};
 use crate::store::writer::Writer;
 use crate::streams::read::StreamLookup as _;
 use crate::users::delete::check_not_deleted;
-use crate::{Fault, version};
+use crate::{Fault, streams, version};
 
 pub(crate) fn add(
     tx: &mut Tx<'_>,
@@ -114,6 +114,7 @@ pub(crate) fn ensure_capacity(
     if count > tx.thresholds().stream_members && !tx.before(version::STREAMS) {
         check_fan_out(tx, conversation, new)?;
         tx.write(|to| to.create_stream(conversation));
+        streams::apply::keep_pace(tx, conversation, others, new.len())?;
     }
     Ok(others)
 }

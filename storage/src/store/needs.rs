@@ -17,7 +17,7 @@ use crate::limits::DEDUP_EXPIRE_PER_COMMAND;
 use crate::members::query::MemberLookup;
 use crate::members::rights::Rights as _;
 use crate::members::set::MemberSet;
-use crate::members::{Role, consent};
+use crate::members::{MAX_MEMBERS_TOLD_OF_CHANGES, Role, consent};
 use crate::messages::{Extras, Target, endings, send};
 use crate::model::{ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
@@ -191,6 +191,14 @@ fn recipients(tx: &Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
     Ok(())
 }
 
+/// The [`recipients`] of a change of `count` members, of which a large conversation is not told.
+fn told_of_changes(tx: &Tx<'_>, id: &ConversationId, count: usize) -> Result<(), Fault> {
+    if tx.member_set(id)?.len() > MAX_MEMBERS_TOLD_OF_CHANGES + count {
+        return Ok(());
+    }
+    recipients(tx, id)
+}
+
 fn other_command(tx: &Tx<'_>, command: &Command) -> Result<(), Fault> {
     match command {
         Command::Forwarded(run) => forwarded(tx, run),
@@ -212,13 +220,18 @@ fn other_command(tx: &Tx<'_>, command: &Command) -> Result<(), Fault> {
             for user in members.iter().take(crate::members::MAX_MEMBERS_PER_COMMAND) {
                 let _ = (tx.membership(user, conversation), tx.stay(conversation, user));
             }
-            recipients(tx, conversation)?;
+            told_of_changes(tx, conversation, members.len())?;
         }
-        command => {
-            if let Reach::Members(id) | Reach::Changes(id, _) = command.reach() {
-                let _ = (tx.head(id), tx.controls(id), recipients(tx, id));
+        Command::Leave { conversation: id, .. } => {
+            let _ = (tx.head(id), tx.controls(id), told_of_changes(tx, id, 1));
+        }
+        command => match command.reach() {
+            Reach::Members(id) => drop((tx.head(id), tx.controls(id), recipients(tx, id))),
+            Reach::Changes(id, count) => {
+                let _ = (tx.head(id), tx.controls(id), told_of_changes(tx, id, count));
             }
-        }
+            _ => {}
+        },
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 
 use super::jobs::{has_unused_block, is_unused};
 use super::keys;
-use super::limits::{MEMBERS_PER_STEP, TRIMMED_BLOCKS};
+use super::limits::{CONVERTED_PER_JOIN, MEMBERS_PER_STEP, TRIMMED_BLOCKS};
 use super::model::{Run, Stage};
 use super::read::StreamLookup as _;
 use crate::command::Reply;
@@ -14,7 +14,7 @@ use crate::store::lookup::Lookup as _;
 use crate::store::metadata;
 use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Refusal, Tx};
-use crate::{Fault, Gather as _, codec};
+use crate::{Fault, Gather as _, codec, version};
 
 /// Clamps a step's requested number of members.
 pub(crate) fn step_size(members: u32) -> usize {
@@ -57,6 +57,26 @@ pub(crate) fn convert(
         to.remove_recipients(slot_index, &subscribed);
     });
     Ok(Reply::Done)
+}
+
+/// Converts several members for each one that joins a conversation whose growth has outrun the leader's job.
+///
+/// Until the conversion ends, a send may read all members after its cursor. This ends it before they are many.
+pub(crate) fn keep_pace(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    members: usize,
+    joining: usize,
+) -> Result<(), Refusal> {
+    if tx.before(version::PACED_CONVERSION) || members < 2 * tx.thresholds().stream_members {
+        return Ok(());
+    }
+    let mut left = u32::try_from(CONVERTED_PER_JOIN * joining).unwrap_or(u32::MAX);
+    while left > 0 && matches!(tx.stage(id), Some(Stage::Converting(_))) {
+        convert(tx, id, left)?;
+        left = left.saturating_sub(MEMBERS_PER_STEP);
+    }
+    Ok(())
 }
 
 /// Drops the block references of a range of stream events that was trimmed from a queue.

@@ -11,3 +11,5 @@ pub const STREAM_BLOCK_EVENTS: u64 = 64;
 pub const TRIMMED_BLOCKS: usize = 256;
 /// Maximum members or member records processed per command, when switching a conversation to a stream or deleting it.
 pub const MEMBERS_PER_STEP: u32 = 250;
+/// Members that are switched to a stream for each one that joins meanwhile.
+pub(super) const CONVERTED_PER_JOIN: usize = 4;

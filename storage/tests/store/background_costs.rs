@@ -83,7 +83,7 @@ impl MeasuredNode {
         });
     }
 
-    /// How many metadata records of a kind (`docs/storage.md`) are left.
+    /// How many metadata records of a kind (`catalogue.rs`) are left.
     fn records_of_kind(&self, kind: u8) -> usize {
         self.node.engine.scan(&[0, 0, 13, kind], &[0, 0, 13, kind + 1], usize::MAX).unwrap().len()
     }

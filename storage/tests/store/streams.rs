@@ -8,7 +8,7 @@ use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::limits::MAX_FAN_OUT;
 use roost_storage::members::{MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, Role};
 use roost_storage::queues::Item;
-use roost_storage::store::NEWEST_VERSION;
+use roost_storage::store::{NEWEST_VERSION, Payload, Upcoming};
 use roost_storage::streams::{MEMBERS_PER_STEP, StreamSearch};
 use roost_storage::version;
 
@@ -305,4 +305,32 @@ fn events_stay_while_any_queue_has_them_and_no_longer() {
     run_jobs(&mut node);
     assert!(!node.store.has_streams());
     assert_integrity(&node);
+}
+
+#[test]
+fn a_group_that_outgrows_the_job_converts_itself_and_each_addition_costs_the_same() {
+    let mut node = Node::with_thresholds(roost_storage::store::Thresholds::SHIPPED);
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
+    let id = large_group(&mut node, 15_000);
+    assert_eq!(node.store.view(|view| Ok(view.stream_steps())).unwrap(), []);
+    restart(&mut node);
+    assert!(records_read_by(&mut node, send("alice", &id, "1", "hello")) < 250);
+    assert_integrity(&node);
+}
+
+#[test]
+fn a_change_of_members_prefetches_no_others_during_a_conversion() {
+    let mut node = new_node(version::FLOOR);
+    let id = large_group(&mut node, LARGE);
+    assert!(!node.store.view(|view| Ok(view.stream_steps())).unwrap().is_empty());
+    for command in [add(Actor::Admin, &id, &["late"]), leave(&member(7), &id)] {
+        restart(&mut node);
+        let batch = roost_storage::command::Batch { at_ms: 0, commands: vec![command] };
+        let entry = roost_storage::codec::encode(&batch);
+        let upcoming = Upcoming::of([Payload::Batch(&entry)]);
+        while let reads @ [_, ..] = &*node.store.reads_for(&upcoming) {
+            assert!(reads.len() < 50, "{} reads", reads.len());
+            reads.iter().for_each(|read| node.store.prefetch(read));
+        }
+    }
 }
