@@ -40,7 +40,9 @@ fn next_version(active: u32, is_new: bool, members: &[Member]) -> Option<u32> {
 pub(crate) async fn advance(group: &Group, reports: &BTreeMap<NodeId, Health>, epoch: u64) {
     let (replica, store) = (&group.replica, group.store());
     // A leader that is still replaying would take its cluster for a new one.
-    if store.is_below_floor() && !has_caught_up(group).await {
+    if store.is_below_floor()
+        && group.catch_up_as_leader(group.deadline(CATCH_UP_TIMEOUT)).await.is_err()
+    {
         return;
     }
     let member = |id: NodeId| Member {
@@ -61,14 +63,6 @@ pub(crate) async fn advance(group: &Group, reports: &BTreeMap<NodeId, Health>, e
         .await
     {
         tracing::info!(version, "raised the state machine version");
-    }
-}
-
-async fn has_caught_up(group: &Group) -> bool {
-    let deadline = group.deadline(CATCH_UP_TIMEOUT);
-    match group.replica.read_index(deadline).await {
-        Ok(point) => group.replica.wait_applied(point.index, deadline).await,
-        Err(_) => false,
     }
 }
 

@@ -25,6 +25,8 @@ const DEFERRED_SPACING: Duration = Duration::from_millis(10);
 const YIELDS: usize = 4;
 /// The limit on bytes and references in flight, in full batches.
 const FULL_BATCHES: usize = 4;
+/// Members that one batch adds. Their records are in memory at once, and are far larger than their references.
+const MAX_JOINING: usize = 4_000;
 
 /// The quantities that limit a batch, which becomes one log entry.
 #[derive(Debug, Clone, Copy, Default)]
@@ -36,6 +38,8 @@ pub(crate) struct Size {
     pub(crate) references: usize,
     /// Members that it adds to conversations. The store does not know them yet when later commands are sized.
     pub(crate) joining: usize,
+    /// Those that earlier batches in flight add.
+    pub(crate) joining_earlier: usize,
     /// References that it writes to each further member of its conversations.
     pub(crate) per_member: usize,
 }
@@ -56,8 +60,15 @@ impl Size {
             Reach::Answers(answers) => answers.len(),
             Reach::FullAnswers(answers) => answers.len(),
         };
-        let (bytes, references) = (command.encoded_len(), fan_out(replica, command));
-        Self { commands: 1, batches: 0, bytes, references, joining, per_member }
+        let weight = replica.store().reference_weight();
+        Self {
+            commands: 1,
+            bytes: command.encoded_len(),
+            references: weight * fan_out(replica, command),
+            joining,
+            per_member: weight * per_member,
+            ..Self::default()
+        }
     }
 
     /// The total size of consecutive commands.
@@ -67,11 +78,13 @@ impl Size {
 
     /// The combined size, with `self` first. Its joining users count as members of every conversation in `other`.
     fn plus(self, other: Self) -> Self {
+        let unknown = self.joining_earlier + self.joining;
         Self {
             commands: self.commands + other.commands,
             batches: self.batches + other.batches,
             bytes: self.bytes + other.bytes,
-            references: self.references + other.references + self.joining * other.per_member,
+            references: self.references + other.references + unknown * other.per_member,
+            joining_earlier: self.joining_earlier,
             joining: self.joining + other.joining,
             per_member: self.per_member + other.per_member,
         }
@@ -81,6 +94,7 @@ impl Size {
         self.commands + self.batches.max(1) <= MAX_BATCH_COMMANDS
             && self.bytes <= TARGET_BATCH_BYTES
             && self.references <= TARGET_BATCH_REFERENCES
+            && self.joining <= MAX_JOINING
     }
 }
 
@@ -174,8 +188,7 @@ impl<T> Batches<T> {
             }
         }
         // The store does not know the members yet that the batches in flight add.
-        let joining = self.total(|size| size.joining);
-        let mut size = Size { joining, ..Size::default() };
+        let mut size = Size { joining_earlier: self.total(|size| size.joining), ..Size::default() };
         let mut items =
             Vec::with_capacity(MAX_BATCH_COMMANDS.min(self.waiting.len() + self.queue.len()));
         while let Some(item) = self.waiting.pop_front().or_else(|| self.queue.try_recv().ok()) {
@@ -187,7 +200,6 @@ impl<T> Batches<T> {
             size = combined;
             items.push(item);
         }
-        size.joining -= joining;
         self.was_full = !self.waiting.is_empty();
         let is_deferred = items.iter().all(|item| deferral(item).is_some());
         self.in_flight.push_back(Sent { at: Instant::now(), size, is_deferred });
@@ -293,6 +305,15 @@ mod tests {
         assert_eq!(batches.next(Size::clone, |_| None).await.unwrap().0.len(), 2);
         batches.done(MAX_BATCHES_PER_ROUND);
         assert_eq!(batches.next(Size::clone, |_| None).await.unwrap().0.len(), 7);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_batch_adds_a_bounded_number_of_members() {
+        let (sender, mut batches) = queue();
+        (0..9).for_each(|_| sender.try_send(Size { joining: 1_000, ..Size::default() }).unwrap());
+        for expected in [4, 4, 1] {
+            assert_eq!(batches.next(Size::clone, |_| None).await.unwrap().0.len(), expected);
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -29,6 +29,7 @@ use crate::membership::rejoin;
 use crate::membership::standing::{Standing, UnknownCallers};
 use crate::observer::Observer;
 use crate::presence::{MAX_USERS_PER_CALL, NOTIFY_TIMEOUT};
+use crate::rebuilds::Rebuilds;
 use crate::repair;
 use crate::runs::{Refusal, Runs};
 use crate::senders::Senders;
@@ -53,6 +54,7 @@ pub(crate) struct Dispatcher {
     pub(crate) digests: Arc<Digests>,
     pub(crate) latencies: Arc<Latencies>,
     pub(crate) clock_check: Arc<ClockCheck>,
+    pub(crate) rebuilds: Arc<Rebuilds>,
     pub(crate) own: LocalIdentity,
     pub(crate) runs: Arc<Runs>,
     /// Whether an initialized node has contacted this one.
@@ -200,6 +202,7 @@ impl PeerHandler for Dispatcher {
                 )
                 .await
             }
+            Call::Rebuilding => Answer::Rebuilding(self.rebuilds.is_flag_up()),
             Call::Usage => Answer::Usage(self.observer.usage().into()),
             Call::NodeHistory { .. } => Answer::NodeHistory(NodeHistory::of(&self.group)),
             Call::Traced { requests, .. } => {

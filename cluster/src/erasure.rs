@@ -28,6 +28,7 @@ use crate::group::Group;
 use crate::health::reachability::Reachability;
 use crate::observer::Observer;
 use crate::progress::{Pass, Progress};
+use crate::rebuilds::Rebuilds;
 use crate::submit::Submitter;
 
 /// The pause while nothing is due, or a pass waits.
@@ -78,6 +79,7 @@ pub struct ErasureStatus {
 /// Runs the passes.
 pub(crate) struct Eraser {
     pub(crate) group: Group,
+    pub(crate) rebuilds: Arc<Rebuilds>,
     pub(crate) barrier: Barrier,
     pub(crate) clock: Arc<ClusterClock>,
     pub(crate) reachability: Arc<Reachability>,
@@ -146,9 +148,11 @@ impl Eraser {
             Task::CompactTables if !is_requested && !self.has_turn(setting, &pass) => {
                 Some(ErasureWait::Turn)
             }
-            Task::CompactTables | Task::AdvanceStore => {
-                self.advance(&mut pass).await?.map(ErasureWait::For)
-            }
+            Task::CompactTables => match self.rebuilds.in_turn(self.advance(&mut pass)).await {
+                Some(obstacle) => obstacle?.map(ErasureWait::For),
+                None => Some(ErasureWait::Turn),
+            },
+            Task::AdvanceStore => self.advance(&mut pass).await?.map(ErasureWait::For),
             Task::ClearFiles => {
                 let peer_timeout = if is_requested { REQUEST_PEER_TIMEOUT } else { eighth };
                 self.clear_files(attempt, observer, peer_timeout, elapsed_eighths >= 3).await?

@@ -22,6 +22,7 @@ use crate::disk::shortage::{DiskAction, DiskGauge, EvictionBlocked};
 use crate::files::local::Files;
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
+use crate::rebuilds::Rebuilds;
 use crate::submit::Submitter;
 
 /// Poll interval for the latest disk measurement.
@@ -38,6 +39,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Plans eviction rounds for this node, and submits their steps.
 pub(crate) struct Evictor {
     pub(crate) group: Group,
+    pub(crate) rebuilds: Arc<Rebuilds>,
     pub(crate) files: Arc<Files>,
     pub(crate) disks: Arc<Disks>,
     pub(crate) clock_check: Arc<ClockCheck>,
@@ -77,6 +79,10 @@ pub(crate) async fn run(evictor: &Evictor) {
 impl PollState {
     /// Runs any due work. Returns why eviction is blocked, if it is.
     async fn poll(&mut self, evictor: &Evictor) -> io::Result<Option<EvictionBlocked>> {
+        if evictor.group.store().wants_rebuild() {
+            evictor.rebuilds.reclaim().await?;
+            evictor.disks.measure(evictor.group.store()).await;
+        }
         let Some(gauge) = evictor.disks.gauge() else { return Ok(None) };
         let store = evictor.group.store().clone();
         let read = move || store.view(|view| Ok((view.oldest()?.is_enabled, view.eviction()?)));
@@ -203,8 +209,7 @@ impl PollState {
         host::blocking(move || task_store.checkpoint()).await?;
         let peak = before.max(stored().await);
         if must_reclaim || !self.has_reclaimed || gauge.is_progress(store.released_bytes()) {
-            let task_store = store.clone();
-            host::blocking(move || task_store.reclaim()).await?;
+            evictor.rebuilds.reclaim().await?;
         }
         self.has_reclaimed = true;
         if gauge.is_short() && gauge.spare_log() > 0 {

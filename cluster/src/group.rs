@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roost_raft::jobs::Jobs;
+use roost_raft::replica::MembershipError;
 use roost_raft::{MemberNode, NodeId, Replica, Timing, host};
 use roost_storage::Fault;
 use roost_storage::command::Command;
@@ -13,6 +14,7 @@ use tokio::time::Instant;
 
 use crate::outcome::SubmitError;
 use crate::transport::Transport;
+use crate::wire::NodeChangeError;
 
 /// How long the leader's own entries may take.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -66,6 +68,16 @@ impl Group {
             true => Ok(()),
             false => Err(SubmitError::NotAvailable),
         }
+    }
+
+    /// On the leader: waits until it has applied all that is committed now, also by its predecessors. Returns that index.
+    pub(crate) async fn catch_up_as_leader(
+        &self,
+        deadline: Instant,
+    ) -> Result<u64, NodeChangeError> {
+        let index = self.replica.read_index(deadline).await.map_err(MembershipError::from)?.index;
+        let has_applied = self.replica.wait_applied(index, deadline).await;
+        has_applied.then_some(index).ok_or(NodeChangeError::NotAvailable)
     }
 
     /// Runs a query on a blocking thread.

@@ -14,7 +14,6 @@
 //! | [`outcome`], [`observer`] | results and callbacks |
 //! | [`runs`], [`transport`] | detecting an older copy of a data directory; TCP with mutual TLS |
 //! | [`group`] | the local Raft instance with its transport |
-//! | [`legacy`] | what only older peers and versions reach |
 //! | [`batch`], [`propose`], [`senders`] | pipelined batches, the leader's proposals, and the order of each peer's |
 //! | [`forward`], [`submit`], [`barrier`] | commands on their way to the leader; linearizable reads |
 //! | [`health`], [`clock`], [`latency`], [`status`] | whose state and clock are right, who is reachable, and whether the timers fit |
@@ -23,7 +22,7 @@
 //! | [`authority`], [`options`], [`bootstrap`], [`repair`] | the certificate authority; starting a cluster; fetching a peer's state |
 //! | [`membership`] | who belongs to the cluster, votes and leads |
 //! | [`monitor`], [`fitness`], [`run_recorder`], [`scrub`] | periodic checks |
-//! | [`garbage_collection`], [`eviction`] | background deletion |
+//! | [`garbage_collection`], [`eviction`], [`erasure`], [`rebuilds`] | background deletion, and returning its space |
 //! | [`dispatch`] | answering peers |
 //! | [`facade`] | `Cluster` and its startup |
 
@@ -62,6 +61,7 @@ mod fitness;
 mod run_recorder;
 mod progress;
 mod scrub;
+mod rebuilds;
 mod erasure;
 mod garbage_collection;
 mod eviction;
@@ -95,7 +95,7 @@ pub use observer::Observer;
 pub use options::{ClusterOptions, Founding, NodeOptions};
 pub use outcome::{Committed, Pending, SubmitError};
 pub use presence::{MAX_USERS_PER_CALL, Silent};
-pub use repair::{fetch_state, leaders_offer, spool_state, state_part};
+pub use repair::{leaders_offer, spool_state, state_part};
 pub use roost_raft::jobs;
 pub use roost_raft::log_store::entry_payload;
 pub use roost_raft::snapshot;

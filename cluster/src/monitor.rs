@@ -43,6 +43,8 @@ use crate::wire::{Answer, Call, Health, millis};
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// The poll interval while action is pending: initially, and while this node must not lead.
 const FAST_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The shortest poll interval, while a burst could fill a disk.
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The interval and number of the first polls after startup, while a newer version awaits activation.
 const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const STARTUP_POLLS: usize = 20;
@@ -69,18 +71,22 @@ pub(crate) fn job() -> Job {
 
 pub(crate) async fn run(monitor: &Monitor) {
     let (mut pause, mut startup_polls) = (STARTUP_POLL_INTERVAL, STARTUP_POLLS);
-    let mut log_bytes = monitor.log_bytes();
-    while jobs::tick_after(pause.min(FAST_POLL_INTERVAL)).await {
+    loop {
         let reason_to_poll = async {
-            tokio::select! {
-                biased;
-                // A call that failed may be the first sign of a lost peer.
-                _ = monitor.group.transport.wait_for_failure() => {}
-                () = monitor.await_growth(log_bytes) => {}
+            if !jobs::tick_after(pause.min(FAST_POLL_INTERVAL)).await {
+                return;
             }
+            let rest = pause.saturating_sub(FAST_POLL_INTERVAL);
+            let _ = jobs::idle(timeout(rest, monitor.await_failure_or_growth())).await;
         };
-        let _ = jobs::idle(timeout(pause.saturating_sub(FAST_POLL_INTERVAL), reason_to_poll)).await;
-        log_bytes = monitor.log_bytes();
+        tokio::select! {
+            biased;
+            () = reason_to_poll => {}
+            () = monitor.await_burst() => {}
+        }
+        if !jobs::is_wanted() {
+            return;
+        }
         pause = monitor.poll().await;
         if startup_polls > 0 && monitor.group.store().active_version() < version::NEWEST {
             (pause, startup_polls) = (STARTUP_POLL_INTERVAL, startup_polls - 1);
@@ -94,15 +100,25 @@ pub(crate) async fn run(monitor: &Monitor) {
 }
 
 impl Monitor {
-    fn log_bytes(&self) -> u64 {
-        self.group.replica.log().stats().written_bytes
+    /// Waits until a call has failed, which may be the first sign of a lost peer, or the disks must be measured early.
+    async fn await_failure_or_growth(&self) {
+        let growth = async {
+            while !self.disks.is_significant(self.disks.admission.unmeasured(self.group.store())) {
+                self.group.jobs().sleep(FAST_POLL_INTERVAL, POLL_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = self.group.transport.wait_for_failure() => {}
+            () = growth => {}
+        }
     }
 
-    /// Waits until the log has grown so much that the disks must be measured early.
-    async fn await_growth(&self, measured_bytes: u64) {
-        while !self.disks.is_significant(self.log_bytes() - measured_bytes) {
-            self.group.jobs().sleep(FAST_POLL_INTERVAL, POLL_INTERVAL).await;
-        }
+    /// Waits until the disks must be measured at once.
+    async fn await_burst(&self) {
+        let earliest = Instant::now() + MIN_POLL_INTERVAL;
+        self.disks.admission.until_due().await;
+        tokio::time::sleep_until(earliest).await;
     }
 
     /// Polls all nodes. Returns the delay until the next poll.
@@ -139,6 +155,7 @@ impl Monitor {
     async fn check_disks(&self, reports: &BTreeMap<NodeId, Health>) -> bool {
         let peer_disks = reports.iter().filter_map(|(id, health)| Some((*id, health.space?)));
         let mut disks: BTreeMap<NodeId, DiskSpace> = peer_disks.gather();
+        let demand = self.disks.admission.demand(self.group.store());
         let own = self.disks.measure(self.group.store()).await;
         disks.extend(own.map(|gauge| (self.group.node_id, gauge.usage.space())));
         // The next checkpoint must still fit beside the log.
@@ -150,6 +167,8 @@ impl Monitor {
             disks.into_iter().partition(|(id, _)| self.group.replica.is_replica(*id));
         self.disks.record_replicas(replicas);
         let is_any_scarce = self.disks.record_space(disks) || is_scarce;
+        self.disks.admission.measured(demand, self.disks.tightest(), reports.len() + 1);
+        self.disks.admission.check(self.group.store());
         if let Some(gauge) = own {
             let space = gauge.usage.space().with_more(unwritten);
             let [spare, max] = [Consumer::SpareLog, Consumer::Transfer]

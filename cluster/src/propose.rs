@@ -159,6 +159,9 @@ async fn run(
         );
         // Do not propose batches whose callers have given up.
         ready.retain(|batch| !batch.reply.is_closed());
+        if replica.store().is_below_floor() {
+            fail_all(std::mem::take(&mut ready), &RESEND);
+        }
         if let Err(error) = begin_epoch(&replica, epoch, &ready).await {
             fail_all(std::mem::take(&mut ready), &error);
         }
@@ -188,8 +191,7 @@ fn without_header(
 }
 
 /// Logs this process's epoch before its first write as leader. A restore always starts a new process, so this
-/// distinguishes what clients saw after the backup from what is written now. Below the
-/// [floor](roost_storage::version::FLOOR), the senders must wait.
+/// distinguishes what clients saw after the backup from what is written now.
 async fn begin_epoch(
     replica: &Replica,
     id: u64,
@@ -199,9 +201,6 @@ async fn begin_epoch(
     let Some(deadline) = batches.iter().map(|batch| batch.due.deadline).max() else {
         return Ok(());
     };
-    if store.is_below_floor() {
-        return Err(RESEND);
-    }
     if store.knows_epoch(id) || replica.leader() != Some(replica.node_id()) {
         return Ok(());
     }

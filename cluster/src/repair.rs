@@ -5,7 +5,6 @@
 //! node that has applied up to the start of its log.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,6 @@ use roost_raft::snapshot::{Offer, Outgoing, Recipient};
 use roost_raft::wire::SNAPSHOT_CHUNK_BYTES;
 use roost_raft::{NodeId, host};
 use roost_storage::Fault;
-use roost_storage::fs::{Disk, OpenMode};
 use roost_storage::store::{OutgoingSnapshot, Spool, Store, Thresholds};
 use tokio::time::Instant;
 
@@ -73,31 +71,11 @@ fn current_snapshot(store: &Store) -> Result<OutgoingSnapshot, Fault> {
     store.open_snapshot()
 }
 
-/// Downloads any of these peers' states into a file, for a stopped node. The state includes entry `min`, and is not
-/// verified. Returns the newest elected leader that the peer knows.
+/// Downloads any of these peers' states into a spool, which it resumes, for a stopped node. Its transfer ID is the sender's
+/// node ID. The state includes entry `min`, and is not verified. Returns the newest elected leader that the peer knows.
 ///
 /// # Errors
 /// Each peer's error.
-pub fn fetch_state<'a>(
-    options: &'a ClusterOptions,
-    peers: &'a BTreeMap<NodeId, String>,
-    min: u64,
-    (disk, file): (&'a Arc<dyn Disk>, &'a Path),
-) -> BoxFuture<'a, Result<Option<Elected>, String>> {
-    Box::pin(async move {
-        let file = disk.open(file, OpenMode::Truncate).map_err(|error| error.to_string())?;
-        let write = move |_, offset, bytes: &[u8]| match bytes {
-            [] => file.set_len(offset).and_then(|()| file.sync()),
-            _ => file.write_at(offset, bytes),
-        };
-        download(options, peers, min, None, Arc::new(write)).await
-    })
-}
-
-/// Like [`fetch_state`], but resumes into a spool, whose transfer ID is the sender's node ID.
-///
-/// # Errors
-/// What each peer said.
 pub fn spool_state<'a>(
     options: &'a ClusterOptions,
     peers: &'a BTreeMap<NodeId, String>,

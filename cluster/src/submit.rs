@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use crate::deferral::{Due, MAX_DEFERRAL};
 use crate::disk::Disks;
+use crate::disk::admission::Admitted;
 use crate::forward::Forwarder;
 use crate::group::Group;
 use crate::outcome::{Committed, Pending, SubmitError};
@@ -47,14 +48,27 @@ impl Submitter {
         self.submit_when(command, Due { deadline, deferred_until })
     }
 
+    /// Refuses a command that adds data while a disk is full, or may be.
+    fn admit(&self, command: &Command) -> Result<Option<Admitted>, SubmitError> {
+        if !command.adds() {
+            return Ok(None);
+        }
+        if let Some(node) = self.disks.full() {
+            return Err(SubmitError::NoDiskSpace(node));
+        }
+        let admitted = self.disks.admission.admit(self.group.store(), command.encoded_len());
+        admitted.map(Some).ok_or(SubmitError::Overloaded)
+    }
+
     fn submit_when(&self, command: Command, due: Due) -> Pending {
         let needed = command.required_version();
         if needed > version::FLOOR && self.group.store().active_version() < needed {
             return Box::pin(std::future::ready(Err(Rejection::NotYet(needed).into())));
         }
-        if let Some(node) = self.disks.full().filter(|_| command.adds()) {
-            return Box::pin(std::future::ready(Err(SubmitError::NoDiskSpace(node))));
-        }
+        let admitted = match self.admit(&command) {
+            Ok(admitted) => admitted,
+            Err(why) => return Box::pin(std::future::ready(Err(why))),
+        };
         let early = match &command {
             Command::Acknowledge { seq, .. } if planted::is(Bug::AckBeforeCommit) => Some(*seq),
             _ => None,
@@ -67,6 +81,7 @@ impl Submitter {
             return Box::pin(std::future::ready(Ok(committed)));
         }
         Box::pin(async move {
+            let _admitted = admitted;
             match tokio::time::timeout_at(due.deadline, outcome?).await {
                 Ok(Ok(result)) => {
                     if due.deferred_until.is_none() {

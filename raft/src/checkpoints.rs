@@ -1,7 +1,8 @@
 //! Checkpoint scheduling and the log purge that follows.
 //!
 //! A checkpoint is due when dirty memory exceeds half its limit, or by the store's [`Schedule`]. openraft receives it as
-//! its latest snapshot, and the log before it is [purged](crate::purge).
+//! its latest snapshot, and the log before it is [purged](crate::purge). A node that is [quiet](Quiet) after a burst writes one too,
+//! and frees its caches.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,7 +12,7 @@ use futures_util::FutureExt as _;
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver as _;
 use roost_storage::log::Log;
-use roost_storage::store::{AppliedState, Chore, LogTail, Schedule, Store};
+use roost_storage::store::{AppliedState, Chore, LogTail, Quiet, Schedule, Store};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -60,7 +61,7 @@ pub(crate) async fn run(
     let (started, mut tidied) = (Instant::now(), Instant::now());
     // The log's tail at the last checkpoint that openraft was given. Others, such as a backup's, purge nothing.
     let mut covered = LogTail { entries: entries(&store.checkpoint_state()), bytes: 0 };
-    let mut reclaiming = host::spawn(async {});
+    let (mut reclaiming, mut quiet) = (host::spawn(async {}), Quiet::default());
     loop {
         let has_memory_pressure = tokio::select! {
             biased;
@@ -94,17 +95,27 @@ pub(crate) async fn run(
             bytes: end.bytes - covered.bytes,
         };
         let chore = schedule.next(&store, now, tail, is_scarce);
-        if chore.is_none() && !has_memory_pressure {
+        let is_quiet = quiet.follows_burst(&store, now);
+        if chore.is_none() && !has_memory_pressure && !is_quiet {
             continue;
         }
         // Bypass openraft, which may be blocked on an apply that is waiting for memory.
         let working = store.clone();
-        if jobs::report(host::background(move || working.checkpoint()).await).is_none() {
+        let checkpoint = move || {
+            working.checkpoint()?;
+            if is_quiet { working.release_memory() } else { Ok(()) }
+        };
+        if is_quiet {
+            log.release_cache();
+        }
+        if jobs::report(host::background(checkpoint).await).is_none() {
             continue;
         }
         schedule.checkpointed(started.elapsed());
         covered = end;
-        if let Some(Chore::Reclaim(goal)) = chore {
+        if matches!(chore, Some(Chore::Reclaim(_))) && store.needs_rebuilds() {
+            store.request_rebuild();
+        } else if let Some(Chore::Reclaim(goal)) = chore {
             let store = store.clone();
             let reclaim = move || store.reclaim_for(goal);
             // A failure has stopped the store, which reports it.

@@ -102,11 +102,6 @@ impl AppendReply {
         *self == Self::Success
     }
 
-    /// Whether the follower's log lacks the preceding entry.
-    pub fn is_conflict(&self) -> bool {
-        *self == Self::Conflict
-    }
-
     pub(crate) fn of(result: AppendResult<TypeConfig>) -> Self {
         result.map_or_else(
             |error| match error {

@@ -136,6 +136,31 @@ fn erase_on_request(engine: &str) {
 }
 
 #[test]
+fn sled_nodes_rebuild_one_at_a_time_and_never_as_the_leader() {
+    let cluster = Cluster::start(3, &["--engine", "sled"]);
+    for number in 0..100 {
+        let body = data_encoding::BASE64.encode(&rand::random::<[u8; 45_000]>());
+        let send = json!({ "to": "bob", "client_id": number.to_string(), "body": body });
+        cluster.admin_request(0, "POST", "/v1/users/ann/requests", &json!({ "send": send }));
+    }
+    cluster.await_equal_states();
+    let first_leader = cluster.leader();
+    let (code, output) = erasure(&cluster, 0, &["now", "--wait"]);
+    assert_eq!(code, Some(0), "{output}");
+    // Each line of a log begins with its time.
+    let lines_with = |node, text: &str| {
+        let log = cluster.log_output(node);
+        log.lines().filter(|line| line.contains(text)).map(str::to_owned).collect::<Vec<_>>()
+    };
+    let mut events: Vec<String> =
+        (0..3).flat_map(|node| lines_with(node, "turn to rebuild")).collect();
+    events.sort();
+    let begins: Vec<bool> = events.iter().map(|line| line.contains("began")).collect();
+    assert_eq!(begins, [true, false].repeat(3), "{events:#?}");
+    assert!(events.iter().all(|line| !line.contains("leads=true")), "{first_leader}: {events:#?}");
+}
+
+#[test]
 fn a_node_that_is_briefly_down_gets_the_log_and_needs_no_snapshot() {
     let mut cluster = Cluster::start(3, &[]);
     let (leader, away) = (cluster.leader(), (cluster.leader() + 1) % 3);

@@ -1,12 +1,14 @@
 //! Disk space across the cluster.
 //!
 //! Each node measures its disk every few seconds and reports to its peers ([`monitor`](crate::monitor)). All store the
-//! same data, so if one is full, all reject commands that grow the store. Commands that free space continue. A replica's
+//! same data, so if one is full, all reject commands that grow the store. Commands that free space continue. Between
+//! measurements, [`admission`] counts. A replica's
 //! disk does not count: it [stops serving](crate::fitness) instead.
 
 pub(crate) mod space;
 pub(crate) mod policy;
 pub(crate) mod shortage;
+pub(crate) mod admission;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,6 +19,7 @@ use parking_lot::Mutex;
 use roost_raft::{NodeId, host};
 use roost_storage::store::Store;
 
+use self::admission::Admission;
 use self::policy::{Consumer, DiskUsage};
 use self::shortage::{DiskGauge, EvictionBlocked};
 use self::space::DiskSpace;
@@ -34,6 +37,7 @@ const BASELINE_PRECISION: u64 = 200;
 #[derive(Default)]
 pub(crate) struct Disks {
     measure: Option<MeasureDisk>,
+    pub(crate) admission: Arc<Admission>,
     non_replicas: Mutex<BTreeMap<NodeId, DiskSpace>>,
     /// The disk space of replicas.
     replicas: Mutex<BTreeMap<NodeId, DiskSpace>>,
@@ -68,10 +72,10 @@ impl Disks {
         host::blocking(move || Ok::<_, io::Error>(this.record_usage(measure(&store)))).await.ok()
     }
 
-    /// Whether this many bytes of new log could bring a disk near its limit before the next regular measurement.
-    pub(crate) fn is_significant(&self, log_bytes: u64) -> bool {
+    /// Whether this many new bytes could bring a disk near its limit before the next regular measurement.
+    pub(crate) fn is_significant(&self, bytes: u64) -> bool {
         let disks = self.non_replicas.lock();
-        disks.values().any(|space| log_bytes > space.available(Consumer::Optional) / 32)
+        disks.values().any(|space| bytes > space.available(Consumer::Optional) / 32)
     }
 
     /// Records the reported disk space. Returns whether any node is low on space.

@@ -34,6 +34,7 @@ use crate::monitor::Monitor;
 use crate::presence::Relay;
 use crate::progress::Progress;
 use crate::propose::Proposer;
+use crate::rebuilds::Rebuilds;
 use crate::runs::Runs;
 use crate::submit::Submitter;
 use crate::traces::Traces;
@@ -62,6 +63,7 @@ struct Components {
     read_index: Arc<ReadIndex>,
     barrier: Barrier,
     membership: Arc<Membership>,
+    rebuilds: Arc<Rebuilds>,
     transfer: Arc<Transfer>,
     traces: Arc<Traces>,
     claims: Arc<Claims>,

@@ -50,6 +50,7 @@ use crate::options::{ClusterOptions, NodeOptions};
 use crate::presence::Relay;
 use crate::progress::Progress;
 use crate::propose::{Proposer, process_id};
+use crate::rebuilds::Rebuilds;
 use crate::record_file::RecordFile;
 use crate::runs::Runs;
 use crate::senders::Senders;
@@ -98,6 +99,7 @@ struct ApplyFanOut {
     observer: Arc<dyn Observer>,
     digests: Arc<Digests>,
     files: Arc<Files>,
+    disks: Arc<Disks>,
     progress: Arc<Progress>,
     store: Arc<Store>,
 }
@@ -107,6 +109,7 @@ impl ApplyObserver for ApplyFanOut {
         self.digests.applied(index, &self.store);
         self.files.ledger.applied(index, effects);
         self.files.pace.applied(effects);
+        self.disks.admission.check(&self.store);
         self.observer.applied(index, effects);
     }
 
@@ -195,6 +198,7 @@ impl Cluster {
                 observer: observer.clone(),
                 digests: local.digests.clone(),
                 files: local.files.clone(),
+                disks: local.disks.clone(),
                 progress: local.progress.clone(),
                 store: store.clone(),
             };
@@ -228,6 +232,7 @@ impl Cluster {
                 digests: inner.digests.clone(),
                 latencies: inner.latencies.clone(),
                 clock_check: inner.clock_check.clone(),
+                rebuilds: inner.rebuilds.clone(),
                 runs: inner.runs.clone(),
                 own: own.clone(),
                 was_contacted: was_contacted.clone(),
@@ -250,7 +255,7 @@ impl Cluster {
     /// the peer connections. Takes about `grace`, [scaled](roost_raft::Timing::scale), at most before the last checkpoint.
     pub fn shutdown(&self, grace: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            self.inner.handover.before_shutdown(grace).await;
+            self.inner.handover.step_down(grace).await;
             self.inner.group.replica.shutdown().await;
             self.inner.group.transport.close().await;
             self.inner.progress.clone().close(self.inner.group.store()).await;
@@ -309,6 +314,13 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         files: files.clone(),
         handover: handover.clone(),
     });
+    let rebuilds = Arc::new(Rebuilds {
+        group: group.clone(),
+        barrier: barrier.clone(),
+        handover: handover.clone(),
+        reachability: reachability.clone(),
+        flag: Default::default(),
+    });
     Components {
         monitor: Monitor {
             group: group.clone(),
@@ -349,6 +361,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         }),
         evictor: Evictor {
             group: group.clone(),
+            rebuilds: rebuilds.clone(),
             files: files.clone(),
             disks: disks.clone(),
             clock_check: clock_check.clone(),
@@ -356,6 +369,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         },
         eraser: Eraser {
             group: group.clone(),
+            rebuilds: rebuilds.clone(),
             barrier: barrier.clone(),
             clock: clock.clone(),
             reachability: reachability.clone(),
@@ -374,6 +388,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         read_index,
         barrier,
         membership,
+        rebuilds,
         transfer,
         runs,
         progress,

@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use roost_raft::NodeId;
-use roost_raft::replica::MembershipError;
 use tokio::time::{Instant, timeout_at};
 
 use super::local::Files;
@@ -41,13 +40,7 @@ async fn are_replicated(
     are_enough: impl Fn(usize) -> bool,
     deadline: Instant,
 ) -> Result<bool, NodeChangeError> {
-    let index = group.replica.read_index(deadline).await.map_err(MembershipError::from)?.index;
-    group
-        .replica
-        .wait_applied(index, deadline)
-        .await
-        .then_some(())
-        .ok_or(NodeChangeError::NotAvailable)?;
+    let index = group.catch_up_as_leader(deadline).await?;
     // A deleted file that a backup holds is in nobody's usage.
     let is_empty = group
         .view(|view| Ok(view.file_usage(None)?.files == 0 && view.kept_files(None, 1)?.is_empty()));

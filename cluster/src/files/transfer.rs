@@ -17,7 +17,6 @@ use super::error::FileError;
 use super::local::Files;
 use crate::barrier::Barrier;
 use crate::disk::Disks;
-use crate::disk::space::DiskSpace;
 use crate::group::Group;
 use crate::health::reachability::Reachability;
 use crate::wire::{Answer, Call};
@@ -127,7 +126,8 @@ impl Transfer {
         shorter: Option<Part>,
         bytes: Bytes,
     ) -> Result<(), String> {
-        if self.disks.of_any(self.group.node_id).is_some_and(DiskSpace::is_full) {
+        let space = self.disks.of_any(self.group.node_id);
+        if !self.disks.admission.admit_part(self.group.store(), space, bytes.len()) {
             return Err("the disk is full".to_owned());
         }
         let files = self.files.clone();

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use roost_raft::replica::MembershipError;
 use roost_raft::{MemberNode, NodeId};
 use tokio::time::Instant;
 
@@ -21,10 +20,7 @@ pub(crate) async fn highest_node_id(
     deadline: Instant,
 ) -> Result<NodeId, NodeChangeError> {
     // A new leader may not yet have applied its predecessor's entries about node IDs.
-    let read = group.replica.read_index(deadline).await.map_err(MembershipError::from)?;
-    if !group.replica.wait_applied(read.index, deadline).await {
-        return Err(NodeChangeError::NotAvailable);
-    }
+    group.catch_up_as_leader(deadline).await?;
     let retired = group.store().retired_nodes();
     Ok(group.replica.members().into_keys().chain(retired).max().unwrap_or(0))
 }

@@ -113,7 +113,7 @@ impl Handover {
     /// Transfers leadership if this node has it, and waits about `grace` for a successor, but only while one can win.
     ///
     /// The transfer is repeated: its request may be lost, and a voter that is stopping too still responds for a moment.
-    pub(crate) async fn before_shutdown(&self, grace: Duration) {
+    pub(crate) async fn step_down(&self, grace: Duration) {
         let (deadline, replica) = (self.group.deadline(grace), &self.group.replica);
         let Some(mut successor) = self.running_successor(deadline).await else { return };
         while Instant::now() < deadline {

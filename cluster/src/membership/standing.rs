@@ -73,6 +73,7 @@ impl Standing {
             | Call::Live { .. }
             | Call::Text { .. }
             | Call::Usage
+            | Call::Rebuilding
             | Call::Traced { .. } => Self::Member,
         }
     }

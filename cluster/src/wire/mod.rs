@@ -130,6 +130,8 @@ pub(crate) enum Call {
     },
     /// Asks which of these users have, or just had, a foreground connection.
     AskForeground { users: Vec<UserId> },
+    /// Asks whether the peer has or wants its turn to [rebuild](crate::rebuilds) its engine.
+    Rebuilding,
 }
 
 /// Why a request to the leader failed.
@@ -200,6 +202,8 @@ pub(crate) enum Answer {
     Usage(Bytes),
     /// To [`Call::AskForeground`].
     Foreground(Vec<UserId>),
+    /// To [`Call::Rebuilding`].
+    Rebuilding(bool),
 }
 
 /// The `serde` variant index of [`Call::Raft`].

@@ -144,6 +144,11 @@ impl ReadCache {
         self.values.retain(|key, _| hashes.binary_search(&xxh3_64(key)).is_err());
     }
 
+    pub(super) fn clear(&self) {
+        self.values.clear();
+        self.ranges.clear();
+    }
+
     fn next_epoch(&self, is_changing: bool) {
         let mut epoch = self.epoch.write();
         *epoch = Epoch { number: epoch.number + 1, is_changing };

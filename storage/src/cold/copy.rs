@@ -383,6 +383,12 @@ impl Cold {
         self.copy.lock().files.is_some()
     }
 
+    /// Whether [`Self::rebuild`] would try to replace the engine's files.
+    pub(crate) fn would_rebuild(&self) -> bool {
+        let copy = self.copy.lock();
+        self.needs_copy() && !copy.is_fresh && !copy.is_being_read()
+    }
+
     /// Whether it needs a copy, and has found no disk space for one.
     pub(crate) fn lacks_space_for_copy(&self) -> bool {
         let copy = self.copy.lock();

@@ -135,6 +135,10 @@ impl Cold {
         Ok((cold, meta))
     }
 
+    pub(crate) fn clear_cache(&self) {
+        self.cache.clear();
+    }
+
     /// Sets the capacity of its cache, in bytes.
     pub(crate) fn with_cache(self, bytes: usize) -> Self {
         Self { cache: ReadCache::with_capacity(bytes.max(MIN_CACHE_BYTES)), ..self }

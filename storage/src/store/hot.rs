@@ -299,6 +299,13 @@ impl Generation {
         }
     }
 
+    /// Frees the capacity that it has inherited.
+    pub(super) fn shrink(&mut self) {
+        self.conversations.shrink_to_fit();
+        self.users.shrink_to_fit();
+        self.memberships.shrink_to_fit();
+    }
+
     /// Frees its memory bit by bit, since all of it takes a while.
     pub(super) fn free(self, mut step: impl FnMut()) {
         let Self { conversations, users, revised: _, endings: _, .. } = self;

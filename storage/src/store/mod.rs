@@ -14,7 +14,7 @@
 //! (what is in memory), `lookup`, `tx`, `admission`, `writer` and `metadata` (how handlers read and write), `apply`,
 //! `needs` and `prefetch` (reading ahead of it), `checkpoint`, `query`,
 //! `summaries` (what queries cache), `garbage`, `recount` and `scrub` (verification), `maintenance` (checkpoints and snapshots),
-//! `reclaim`, `lost` and `rebuild` (removing deleted data from the disk), `schedule` (when those are due), `status`.
+//! `reclaim`, `lost` and `rebuild` (removing deleted data from the disk), `schedule` (when those are due), `space` (what they need), `status`.
 //!
 //! Promised: equal logs give equal states, whatever the times of checkpoints, restarts and snapshot
 //! installs; [`Store::digest`] is the witness. A refused command changes nothing. A [`Fault`] stops
@@ -56,12 +56,14 @@ mod maintenance;
 mod reclaim;
 mod lost;
 mod rebuild;
+mod space;
 mod schedule;
 mod lineage;
 mod health;
 pub(crate) mod metadata;
 mod status;
 mod epochs;
+mod memory;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -75,6 +77,7 @@ use self::hot::Hot;
 pub use self::inspect::{Inspection, Share};
 pub use self::lineage::Lineage;
 pub use self::maintenance::{OutgoingSnapshot, check_snapshot_file};
+pub use self::memory::Quiet;
 pub use self::metadata::MetadataKey;
 pub use self::prefetch::{ColdRead, ColdReadCounts, Upcoming};
 pub use self::query::View;
@@ -143,6 +146,10 @@ pub struct Store {
     reports_messages: AtomicBool,
     /// Whether applies will soon wait for a rebuild of the engine.
     is_rebuilding: AtomicBool,
+    /// See [`Store::request_rebuild`].
+    wants_rebuild: AtomicBool,
+    /// See [`Store::disk_demand`].
+    disk_demand: AtomicU64,
     /// See [`ColdReadCounts`].
     prefetched: AtomicU64,
     missed: AtomicU64,
@@ -186,6 +193,8 @@ impl Store {
             reclaiming: AtomicU64::new(0),
             reports_messages: AtomicBool::new(false),
             is_rebuilding: AtomicBool::new(false),
+            wants_rebuild: AtomicBool::new(false),
+            disk_demand: AtomicU64::new(0),
             prefetched: AtomicU64::new(0),
             missed: AtomicU64::new(0),
             options,
@@ -217,11 +226,15 @@ impl Store {
         // Before `applier` is let go of, whatever the reason: no checkpoint may take a batch's first half.
         let half_done = AbortGuard::arm(|| self.fail_applying());
         let (mut tx, reads_before) = (self.begin(&mut ledger), engine_reads());
+        let dirty_before = tx.hot.active.bytes;
         let applied =
             apply::check_position(tx.ledger.state.applied, position, self.options.index_gaps)
                 .and_then(|()| apply::entry(&mut tx, position, payload, is_ready))
                 .inspect_err(|fault| self.health.fail(fault))?;
         let due = self.is_due(&tx.hot);
+        if let (Some(_), Payload::Batch(entry)) = (&applied, payload) {
+            self.add_disk_demand(entry.len(), tx.hot.active.bytes.saturating_sub(dirty_before));
+        }
         drop(tx);
         self.records_read.fetch_add(ledger.read.take(), Ordering::Relaxed);
         self.missed.fetch_add(engine_reads() - reads_before, Ordering::Relaxed);

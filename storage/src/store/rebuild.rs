@@ -10,12 +10,6 @@ use crate::fs::Disk;
 use crate::model::ShardId;
 use crate::{Fault, cold};
 
-/// A checkpoint writes each byte into its journal, and sled takes about twice as much again.
-const CHECKPOINT_FACTOR: u64 = 3;
-/// sled deletes replaced pages late. They were measured at a fifth of a small store, and at about 30 MiB.
-const GARBAGE_DIVISOR: u64 = 4;
-const MAX_GARBAGE_BYTES: u64 = 48 << 20;
-
 /// A closed store on sled.
 #[derive(Debug, Clone, Copy)]
 pub struct SledStore<'a> {
@@ -71,13 +65,24 @@ impl Store {
         self.cold.lacks_space_for_copy()
     }
 
-    /// The disk space that must stay free for the next checkpoint, beyond the fixed reserve.
-    pub fn checkpoint_reserve(&self) -> u64 {
-        if !self.cold.needs_copy() {
-            return 0;
-        }
-        let garbage = (self.tier_stats().cold_bytes / GARBAGE_DIVISOR).min(MAX_GARBAGE_BYTES);
-        CHECKPOINT_FACTOR * self.hot.read().dirty_bytes() as u64 + garbage
+    /// Whether it returns disk space and erases only by a rebuild, during which it answers nothing.
+    pub fn needs_rebuilds(&self) -> bool {
+        self.cold.needs_copy()
+    }
+
+    /// Whether a rebuild would do anything now.
+    pub fn would_rebuild(&self) -> bool {
+        self.cold.would_rebuild()
+    }
+
+    /// Records that a rebuild is due. Only the cluster knows when this node can be spared for it.
+    pub fn request_rebuild(&self) {
+        self.wants_rebuild.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether a rebuild was requested since the last one.
+    pub fn wants_rebuild(&self) -> bool {
+        self.wants_rebuild.load(Ordering::Relaxed)
     }
 
     /// Whether a rebuild is running.
@@ -91,6 +96,7 @@ impl Store {
         self.is_rebuilding.store(true, Ordering::Relaxed);
         let rebuilt = self.guard_tier_change(|| self.cold.rebuild(|work| self.exclusively(work)));
         self.is_rebuilding.store(false, Ordering::Relaxed);
+        self.wants_rebuild.store(false, Ordering::Relaxed);
         rebuilt
     }
 

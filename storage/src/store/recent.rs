@@ -10,6 +10,7 @@
 //! The cache is bounded in bytes, with approximately LRU eviction.
 
 use compact_str::CompactString;
+use parking_lot::RwLock;
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{Equivalent, OptionsBuilder, Weighter};
 
@@ -32,9 +33,17 @@ const GHOST_SHARE: f64 = 0.1;
 /// Memory per conversation member, in a map that was filled in order.
 const MEMBER_BYTES: usize = 64;
 
-/// The records, by kind.
+/// The cache.
 #[derive(Debug)]
 pub(crate) struct Recent {
+    bytes: usize,
+    /// Replaced rather than cleared, which would keep their tables' memory.
+    kinds: RwLock<Kinds>,
+}
+
+/// The records, by kind.
+#[derive(Debug)]
+struct Kinds {
     users: Records<UserId, StoredUser>,
     conversations: Records<ConversationId, ConversationRecord>,
     members: Records<ConversationId, MemberSet>,
@@ -43,9 +52,8 @@ pub(crate) struct Recent {
     blocks: Records<(ConversationId, u64), Block>,
 }
 
-impl Recent {
-    /// A cache of about `bytes`.
-    pub(crate) fn with_capacity(bytes: usize) -> Self {
+impl Kinds {
+    fn with_capacity(bytes: usize) -> Self {
         // Users are small but far outnumber conversations; member lists are large.
         Self {
             users: with_capacity(bytes / 2),
@@ -55,64 +63,72 @@ impl Recent {
             blocks: with_capacity(bytes / 16),
         }
     }
+}
+
+impl Recent {
+    /// A cache of about `bytes`.
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
+        Self { bytes, kinds: RwLock::new(Kinds::with_capacity(bytes)) }
+    }
 
     /// Adds a checkpointed generation before it leaves the hot tier. Calls `step` for each entry.
     pub(super) fn absorb(&self, generation: &Generation, mut step: impl FnMut()) {
+        let kinds = self.kinds.read();
         for (id, entry) in &generation.conversations {
-            self.conversations.insert(id.clone(), entry.record.clone());
+            kinds.conversations.insert(id.clone(), entry.record.clone());
             if let Some(members) = &entry.members {
-                self.members.insert(id.clone(), members.clone());
+                kinds.members.insert(id.clone(), members.clone());
             }
             step();
         }
         for (id, entry) in &generation.users {
-            if !planted::is(Bug::RecentNotRenewed) || self.users.get(id).is_none() {
-                self.users.insert(id.clone(), entry.stored());
+            if !planted::is(Bug::RecentNotRenewed) || kinds.users.get(id).is_none() {
+                kinds.users.insert(id.clone(), entry.stored());
             }
             for (conversation, slot) in &entry.memberships {
                 match generation.membership(*slot) {
                     Some(record) => {
-                        self.memberships.insert((id.clone(), conversation.clone()), record.clone());
+                        kinds
+                            .memberships
+                            .insert((id.clone(), conversation.clone()), record.clone());
                     }
-                    None => drop(self.memberships.remove(&MembershipKeyRef(id, conversation))),
+                    None => drop(kinds.memberships.remove(&MembershipKeyRef(id, conversation))),
                 }
             }
             step();
         }
     }
 
-    /// Clears the cache after the cold tier was replaced.
+    /// Empties it. Never call this during [`Self::absorb`], since readers would wait for both.
     pub(crate) fn clear(&self) {
-        self.users.clear();
-        self.conversations.clear();
-        self.members.clear();
-        self.memberships.clear();
-        self.blocks.clear();
+        let empty = Kinds::with_capacity(self.bytes);
+        // Freed after the lock is released.
+        let _old = std::mem::replace(&mut *self.kinds.write(), empty);
     }
 
     /// A user's record.
     pub(crate) fn user(&self, id: &UserId) -> Option<StoredUser> {
-        self.users.get(id)
+        self.kinds.read().users.get(id)
     }
 
     /// A conversation, even if deleted.
     pub(crate) fn conversation(&self, id: &ConversationId) -> Option<ConversationRecord> {
-        self.conversations.get(id)
+        self.kinds.read().conversations.get(id)
     }
 
     /// A conversation's members.
     pub(crate) fn members(&self, id: &ConversationId) -> Option<MemberSet> {
-        self.members.get(id)
+        self.kinds.read().members.get(id)
     }
 
     /// A full block of a stream.
     pub(crate) fn block(&self, id: &ConversationId, block: u64) -> Option<Block> {
-        self.blocks.get(&(id.clone(), block))
+        self.kinds.read().blocks.get(&(id.clone(), block))
     }
 
     /// Caches a full block.
     pub(crate) fn cache_block(&self, id: &ConversationId, block: u64, events: &Block) {
-        self.blocks.insert((id.clone(), block), Block::clone(events));
+        self.kinds.read().blocks.insert((id.clone(), block), Block::clone(events));
     }
 
     /// A user's membership, if there is one.
@@ -121,7 +137,7 @@ impl Recent {
         user: &UserId,
         conversation: &ConversationId,
     ) -> Option<MembershipRecord> {
-        self.memberships.get(&MembershipKeyRef(user, conversation))
+        self.kinds.read().memberships.get(&MembershipKeyRef(user, conversation))
     }
 }
 

@@ -18,8 +18,9 @@ const MIN_INTERVAL: Duration = Duration::from_secs(60);
 const LOW_SPACE_INTERVAL: Duration = Duration::from_secs(10);
 /// Bytes of log that count as long.
 const LONG_LOG_BYTES: u64 = 32 * 1024 * 1024;
-/// While disk space is scarce, this many log bytes make a checkpoint due at once, so that it fits into the reserve.
-const LOW_SPACE_LOG_BYTES: u64 = 8 * 1024 * 1024;
+/// While disk space is scarce, this many bytes of log or dirty state make a checkpoint due at once, which ends their claim
+/// on the disk.
+const LOW_SPACE_BYTES: u64 = 8 * 1024 * 1024;
 
 /// The log since the last scheduled checkpoint.
 #[derive(Debug, Clone, Copy, Default)]
@@ -94,14 +95,16 @@ impl Schedule {
             self.reclaimed = now;
             return Some(Chore::Reclaim(goal));
         }
-        let interval =
-            if log.entries >= self.max_entries || is_scarce && log.bytes >= LOW_SPACE_LOG_BYTES {
-                Duration::ZERO
-            } else if log.entries >= self.keep_entries || log.bytes >= LONG_LOG_BYTES {
-                MIN_INTERVAL
-            } else {
-                MAX_INTERVAL
-            };
+        let unwritten_bytes = || log.bytes.max(store.dirty_bytes() as u64);
+        let interval = if log.entries >= self.max_entries
+            || is_scarce && unwritten_bytes() >= LOW_SPACE_BYTES
+        {
+            Duration::ZERO
+        } else if log.entries >= self.keep_entries || log.bytes >= LONG_LOG_BYTES {
+            MIN_INTERVAL
+        } else {
+            MAX_INTERVAL
+        };
         let is_due = log.entries > 0 && since(self.checkpointed) >= interval;
         (is_due || store.cold.is_copy_due()).then_some(Chore::Checkpoint)
     }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Duration;
 
 use roost_storage::Fault;
 use roost_storage::command::{Batch, Command};
@@ -14,7 +15,7 @@ use roost_storage::limits::{MAX_PAGE, QUEUE_SEGMENT_SPANS};
 use roost_storage::messages::HistoryRange;
 use roost_storage::model::LogPosition;
 use roost_storage::queues::ItemContent;
-use roost_storage::store::{Store, StoreOptions};
+use roost_storage::store::{Quiet, Store, StoreOptions};
 
 use crate::pausing::{Pause, PausingEngine};
 use crate::support::*;
@@ -67,6 +68,26 @@ fn the_times_of_checkpoints_leave_no_trace_in_the_digest() {
     let queues: Vec<_> = stores.iter().map(|store| queue(store, "carol", 0)).collect();
     assert!(queues[0].len() > 4 * QUEUE_SEGMENT_SPANS);
     assert!(queues.iter().all(|queue| *queue == queues[0]));
+}
+
+#[test]
+fn memory_is_released_once_after_a_burst_and_everything_reads_as_before() {
+    let (released, kept) = (store(400_000, true), store(usize::MAX, true));
+    let (mut quiet, mut minutes) = (Quiet::default(), (1..).map(|n| Duration::from_secs(60 * n)));
+    for burst in alternating_entries(1_199).chunks(400) {
+        for entry in burst {
+            entry.apply(&released).unwrap();
+            entry.apply(&kept).unwrap();
+        }
+        let due = [(); 3].map(|()| quiet.follows_burst(&released, minutes.next().unwrap()));
+        assert_eq!(due, [false, true, false]);
+        released.checkpoint().unwrap();
+        assert!(released.tier_stats().warm_bytes > 0);
+        released.release_memory().unwrap();
+        assert_eq!(released.tier_stats().warm_bytes, 0);
+        assert_eq!(released.digest(), kept.digest());
+        assert_eq!(queue(&released, "carol", 0), queue(&kept, "carol", 0));
+    }
 }
 
 #[test]

@@ -6,11 +6,13 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use data_encoding::BASE64;
 use roost_launcher::{DEADLINE, Process, within};
+use serde_json::json;
 use tempfile::TempDir;
 
 use crate::harness::eventually;
-use crate::node::{Node, SETTINGS};
+use crate::node::{Node, SETTINGS, http};
 use crate::programs::{roost_in, run, stdout};
 
 #[test]
@@ -56,6 +58,44 @@ impl Drop for SmallDisk {
     fn drop(&mut self) {
         let unmounted = Command::new("umount").arg("--lazy").arg(&self.0).status();
         assert!(unmounted.is_ok_and(|status| status.success()));
+    }
+}
+
+#[test]
+#[ignore = "needs root, for a small disk"]
+fn sends_fill_the_disk_and_neither_engine_stops_or_outgrows_its_memory() {
+    const SENDERS: usize = 8;
+    for (engine, memory) in [("fjall", "4GiB"), ("sled", "128MiB")] {
+        let folder = TempDir::new().unwrap();
+        let _disk = SmallDisk::mount(folder.path());
+        let node = Node::start_with(folder, &["--engine", engine, "--memory", memory]);
+        let token = node.lines(&["token", "shop", "--backend"]).remove(0);
+        let send = |number: usize| {
+            let body = BASE64.encode(&rand::random::<[u8; 45_000]>());
+            let send =
+                json!({ "send": { "to": "bob", "client_id": number.to_string(), "body": body } });
+            http(&node, "POST /v1/users/shop/requests", &token, &send.to_string())
+        };
+        let fill = |first| {
+            for response in (first..).step_by(SENDERS).map(send) {
+                assert!(
+                    response.contains(" 200 ") || response.contains("overloaded"),
+                    "{response}"
+                );
+                if response.contains("is full") {
+                    return;
+                }
+            }
+        };
+        std::thread::scope(|scope| {
+            (0..SENDERS).for_each(|first| drop(scope.spawn(move || fill(first))));
+        });
+        let history = http(&node, "GET /v1/users/bob/queue?after=0&limit=1", &token, "");
+        assert!(history.contains(" 200 "), "{engine}: {history}");
+        node.lines(&["check"]);
+        let status = fs::read_to_string(format!("/proc/{}/status", node.process.id())).unwrap();
+        let anonymous = status.split("RssAnon:").nth(1).unwrap().split_whitespace().next().unwrap();
+        assert!(engine == "fjall" || anonymous.parse::<u64>().unwrap() < 160 * 1024, "{status}");
     }
 }
 

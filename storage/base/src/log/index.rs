@@ -144,7 +144,12 @@ impl Index {
 
     /// Evicts old payloads until the cache is within its limit.
     pub(super) fn evict(&mut self) {
-        while self.cached_bytes > self.cache_bytes {
+        self.evict_to(self.cache_bytes);
+    }
+
+    /// Evicts written payloads until the cache has at most `bytes`.
+    pub(super) fn evict_to(&mut self, bytes: usize) {
+        while self.cached_bytes > bytes {
             let oldest = self.slots.len() - self.cache.len();
             if !matches!(
                 self.slots.get(oldest),

@@ -25,6 +25,11 @@ impl Log {
         self.shared.inner.lock().stats(self.segments.usual_bytes())
     }
 
+    /// Frees the cached entries that are written.
+    pub fn release_cache(&self) {
+        self.shared.inner.lock().index.evict_to(0);
+    }
+
     /// The sync latency histogram.
     pub fn syncs(&self) -> &Timings {
         &self.shared.syncs

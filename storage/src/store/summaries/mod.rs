@@ -168,7 +168,7 @@ impl Summaries {
         }
     }
 
-    /// Clears all summaries after the state was replaced.
+    /// Clears all summaries.
     pub(crate) fn clear(&self) {
         self.unread.0.clear();
         self.activity.0.clear();

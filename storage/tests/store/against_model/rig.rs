@@ -293,6 +293,9 @@ impl Harness {
         if !self.release_checkpoint() {
             let store = &self.node().store;
             assert_eq!(store.checkpoint().unwrap(), store.applied_state());
+            if store.applied_state().applied.is_some_and(|position| position.index % 5 == 0) {
+                store.release_memory().unwrap();
+            }
         }
     }
 
