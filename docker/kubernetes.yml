@@ -96,8 +96,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: ROOST_NODE_ID
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
-            - name: ROOST_MEMORY
-              valueFrom: {resourceFieldRef: {resource: limits.memory}}
             - {name: ROOST_DATA, value: /data/roost}
             - {name: ROOST_KEYS, value: /keys}
             - {name: ROOST_LISTEN, value: "[::]:7070"}

@@ -146,6 +146,11 @@ impl WebSocketDecoder {
         self.fragments.is_some()
     }
 
+    /// The memory of a fragmented message so far.
+    pub fn buffered_bytes(&self) -> usize {
+        self.fragments.as_ref().map_or(0, |(_, bytes)| bytes.capacity())
+    }
+
     fn check(&self, header: &Header) -> Result<(), WebSocketError> {
         let violation = |what| Err(WebSocketError::Violation(what));
         if header.opcode.is_control() {

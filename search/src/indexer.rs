@@ -12,7 +12,7 @@ use roost_storage::store::{AppliedState, Mark, Store};
 use crate::folder::{self, Folder};
 use crate::index::Published;
 use crate::journal::{Backlog, Changes};
-use crate::limits::{PURGE_AFTER, PURGE_DEADLINE};
+use crate::limits::{MAX_SEGMENT_DOCUMENTS, PURGE_AFTER, PURGE_DEADLINE};
 use crate::manifest::{self, Entry, Manifest};
 use crate::merging::{self, Merge};
 use crate::reconcile::{Batch, FullScan};
@@ -24,7 +24,7 @@ const MAX_SAVE_INTERVAL: Duration = Duration::from_secs(60);
 /// A build that adds fewer documents than this goes on although the disk is nearly full.
 const SMALL_BUILD_DOCUMENTS: u64 = 50_000;
 
-/// How an index is maintained. Only tests change these.
+/// How an index is maintained.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// See [`PURGE_AFTER`].
@@ -35,6 +35,8 @@ pub struct Options {
     pub save_every: Duration,
     /// The messages that one batch reads. The segments in memory are saved once they have half as many.
     pub batch_messages: u64,
+    /// See [`MAX_SEGMENT_DOCUMENTS`].
+    pub segment_documents: u64,
     /// How long a few changes wait for more, while nobody searches.
     pub gather_for: Duration,
 }
@@ -46,6 +48,7 @@ impl Default for Options {
             purge_deadline: PURGE_DEADLINE,
             save_every: Duration::from_secs(2),
             batch_messages: 64_000,
+            segment_documents: MAX_SEGMENT_DOCUMENTS,
             gather_for: Duration::from_secs(30),
         }
     }
@@ -333,7 +336,9 @@ impl Indexer {
     }
 
     fn merge_in_memory(&mut self) -> Result<(), Error> {
-        while let Some(indexes) = merging::select_similar(self.parts_on(false)) {
+        while let Some(indexes) =
+            merging::select_similar(self.parts_on(false), self.options.segment_documents)
+        {
             let sources = self.take_parts(indexes);
             if !sources.is_empty() {
                 self.parts.push(Part::new(segment::merge_in_memory(&sources)?));
@@ -386,8 +391,9 @@ impl Indexer {
         let purge_after = self.options.purge_after.min(requested.unwrap_or(Duration::MAX));
         while self.merge.is_none() {
             let purged = merging::select_for_purge(self.parts_on(true), purge_after, space);
-            let indexes =
-                purged.map(|it| vec![it]).or_else(|| merging::select_similar(self.parts_on(true)));
+            let indexes = purged.map(|it| vec![it]).or_else(|| {
+                merging::select_similar(self.parts_on(true), self.options.segment_documents)
+            });
             let Some(indexes) = indexes else { break };
             if indexes.iter().all(|index| self.parts[*index].live() == 0) {
                 self.take_parts(indexes);

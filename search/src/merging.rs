@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 use roost_storage::background;
 
 use crate::folder::Folder;
-use crate::limits::MAX_SEGMENT_DOCUMENTS;
 use crate::segment::{Part, Segment};
 use crate::{Error, Index, Space};
 
@@ -24,9 +23,10 @@ const BASE_TIER_WEIGHT: u64 = 4_096;
 /// Selects parts of similar weight to merge, by index, once there are enough of them.
 pub(crate) fn select_similar<'a>(
     parts: impl Iterator<Item = (usize, &'a Part)>,
+    max_weight: u64,
 ) -> Option<Vec<usize>> {
     let mut tiers: BTreeMap<Option<u32>, Vec<(u64, usize)>> = BTreeMap::new();
-    for (index, part) in parts.filter(|(_, part)| part.weight() <= MAX_SEGMENT_DOCUMENTS / 2) {
+    for (index, part) in parts.filter(|(_, part)| part.weight() <= max_weight / 2) {
         let tier = (part.weight() / BASE_TIER_WEIGHT).checked_ilog(FAN_IN as u64);
         tiers.entry(tier).or_default().push((part.weight(), index));
     }
@@ -35,7 +35,7 @@ pub(crate) fn select_similar<'a>(
         let mut total = 0;
         let fits = |(weight, _): &&(u64, usize)| {
             total += weight;
-            total <= MAX_SEGMENT_DOCUMENTS
+            total <= max_weight
         };
         let chosen: Vec<usize> = tier.iter().take_while(fits).map(|(_, index)| *index).collect();
         (chosen.len() >= FAN_IN || chosen.len() < tier.len()).then_some(chosen)

@@ -174,6 +174,10 @@ fn run(command: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> 
     run_boxed(Box::pin(command))
 }
 
+/// How long a blocking thread waits for work. The allocator keeps memory for each thread until it ends, and periodic jobs
+/// wake the threads in turn, so a longer time would keep all those of a burst.
+const IDLE_THREAD_TIME: std::time::Duration = std::time::Duration::from_millis(500);
+
 /// Not generic: a runtime's loop is much to compile for each command.
 fn run_boxed(command: LocalBoxFuture<'_, anyhow::Result<()>>) -> anyhow::Result<()> {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
@@ -181,7 +185,7 @@ fn run_boxed(command: LocalBoxFuture<'_, anyhow::Result<()>>) -> anyhow::Result<
     if env::var_os("TOKIO_WORKER_THREADS").is_none() {
         runtime.worker_threads(worker_threads());
     }
-    let runtime = runtime.enable_all().build()?;
+    let runtime = runtime.thread_keep_alive(IDLE_THREAD_TIME).enable_all().build()?;
     let outcome = runtime.block_on(command);
     // A blocked read of stdin must not hold up the end.
     runtime.shutdown_background();

@@ -60,6 +60,7 @@ mod revocation;
 mod issuers;
 mod user_limits;
 mod floods;
+mod memory;
 mod bystanders;
 mod pages;
 mod queues;

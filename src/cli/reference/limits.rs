@@ -123,7 +123,7 @@ fn attachments() -> String {
         ("`files` of a message", count(protocol::MAX_FILES_PER_MESSAGE), ""),
         ("`files` of `POST /v1/file-urls`", count(service::MAX_FILE_URLS), ""),
         ("Uploads of one user at a node", count(service::MAX_TRANSFERS_PER_USER), "Others wait"),
-        ("Uploads at a node", count(service::MAX_TRANSFERS), &format!("Others wait, if they are longer than {}", bytes(service::SMALL_TRANSFER_BYTES))),
+        ("Uploads at a node", count(service::MAX_TRANSFERS), &format!("Fewer with a [memory budget](../operations/memory.md). Others wait, if they are longer than {}", bytes(service::SMALL_TRANSFER_BYTES))),
         ("Requests that add to one upload", count(roost_storage::files::MAX_UPLOAD_ATTEMPTS), "The oldest ends"),
         ("`Upload-Metadata` that `HEAD` returns", bytes(roost_storage::files::MAX_UPLOAD_METADATA_BYTES), "Of a longer one, only the name and the type"),
         ("Address of the bucket for files", bytes(roost_storage::files::bucket::MAX_BUCKET_URL_BYTES), "`bad_request`"),
@@ -137,7 +137,7 @@ fn attachments() -> String {
 fn applications() -> String {
     let signals = format!("`rate_limited`; {} may come at once", service::SIGNALS_PER_MINUTE / 6);
     let streaming = format!("Then it is marked as interrupted, as it is after {} s without an `append`", protocol::STREAMING_SILENCE_MS / 1_000);
-    let memory = format!("{} for one sender; `overloaded`", bytes(service::STREAMING_BYTES_PER_USER));
+    let memory = "Less with a [memory budget](../operations/memory.md), and half for one sender; `overloaded`";
     section("Applications", &[
         ("`key` of a conversation", bytes(protocol::MAX_CONVERSATION_KEY_BYTES), "Not empty"),
         ("Prefix of a list", "That of the ID, key or name".into(), ""),
@@ -151,7 +151,7 @@ fn applications() -> String {
         ("Duration of a streaming message", format!("{} minutes", protocol::MAX_STREAMING_MS / 60_000), &streaming),
         ("Filtered pieces of a user at a node", format!("{} a second", service::FILTERED_PIECES_PER_SECOND), "Further ones wait, or get `rate_limited`"),
         ("Concurrent filter calls of a user at a node", count(service::FILTER_CALLS_PER_USER), "Further ones wait"),
-        ("All text that is streaming", bytes(service::STREAMING_BYTES), &memory),
+        ("All text that is streaming", bytes(roost_config::MemoryBudget::default().of(roost_config::Share::Streaming)), memory),
         ("`reason` of a report", bytes(protocol::MAX_REASON_BYTES), ""),
         ("Open reports by one user", count(roost_storage::reports::MAX_OPEN_REPORTS), ""),
         ("Age of an open report", days(roost_storage::reports::REPORT_KEPT_MS / 1_000), "Then it is deleted"),
@@ -186,6 +186,7 @@ fn transports() -> String {
     let reads = format!("{} of a user, {} of a backend; further ones wait", service::READS_PER_USER, service::READS_PER_BACKEND);
     section("Frames and HTTP requests", &[
         ("WebSocket message or QUIC frame", bytes(protocol::MAX_FRAME_BYTES), "As encoded; a longer one closes the connection"),
+        ("The same, before `connect` has succeeded", bytes(http::MAX_CONNECT_BYTES), ""),
         ("Values in a request", count(protocol::MAX_REQUEST_VALUES), "`bad_request`"),
         ("Nesting of MessagePack", format!("{} levels", protocol::MAX_DEPTH), "`bad_request`"),
         ("Requests in flight on a connection", count(protocol::MAX_IN_FLIGHT), "Further ones wait"),
@@ -194,6 +195,7 @@ fn transports() -> String {
         ("HTTP headers", count(http::MAX_HEADERS), "HTTP 431"),
         ("Parameter in an HTTP path", bytes(protocol::MAX_ID_BYTES), "After percent-decoding; `bad_request`. URL parsers resolve the IDs `.` and `..`, so the SDKs and commands refuse them there"),
         ("HTTP request body", bytes(http::MAX_REQUEST_BODY_BYTES), "As encoded; not for uploads"),
+        ("The same, on a route without a token", bytes(http::MAX_PUBLIC_BODY_BYTES), ""),
         ("`X-Request-Id`", bytes(http::MAX_REQUEST_ID_BYTES), "A longer one is replaced"),
         ("Message from a backend on the event feed's WebSocket", bytes(http::MAX_FEED_MESSAGE_BYTES), "A longer one closes the connection"),
     ])

@@ -8,7 +8,7 @@ const INTRODUCTION: &str = "\
 
 Every operation of the [client protocol](../protocol.md), with its checks. [`openapi.json`](openapi.json) has the fields.
 
-- **Effect.** A retry of a write changes nothing more. With a `client_id`, it also gets the first response.
+- **Effect.** A retry of a write with a `client_id` changes nothing more, and gets the first response. Any other is a new request.
 - **Policy** names the [policies](../operations/policies.md) that govern it, and **filter** the `kind` that the [filter](../filter.md) sees.
 - **Rate limit** names the [limit](../operations/policies.md#limits) that it counts towards. *Special* marks a rule that the operation's own description states.
 - **Version** is the [state machine version](../storage.md#state-machine-versions) that it needs. Optional fields may need a later one.";

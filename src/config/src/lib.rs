@@ -28,6 +28,7 @@ mod encryption;
 mod file;
 mod latency;
 mod log_filter;
+mod cgroup;
 mod memory;
 mod node;
 mod origins;
@@ -48,7 +49,7 @@ pub use cpu::cpu_seconds;
 pub use encryption::{check_encryption, refuse_locked};
 pub use latency::PeerLatency;
 pub use log_filter::unknown_parts;
-pub use memory::MemoryBudget;
+pub use memory::{MIN_BUDGET, MemoryBudget, Share};
 pub use node::NodeConfig;
 pub use otlp::Otlp;
 pub use paths::{path, path_parser};
@@ -177,15 +178,15 @@ pub struct Settings {
     /// Whether to verify the whole store at startup, and reject it if data is missing [default: only on sled]
     #[arg(long, env = "ROOST_VERIFY_STORE", value_name = "BOOL", value_parser = BoolishValueParser::new())]
     pub verify_store: Option<bool>,
-    /// The node's memory budget, such as 256MiB; it sizes caches and buffers, and limits connections [default: no
-    /// budget]
+    /// The node's memory budget, at least 128MiB; it sizes caches and buffers, and limits connections [default:
+    /// 3/4 of a container's memory limit, or else no budget]
     #[arg(long, env = "ROOST_MEMORY", value_name = "SIZE")]
     pub memory: Option<ByteSize>,
     /// The maximum number of client sessions, over WebSocket and QUIC together; the open file limit must allow as
     /// many [default: 50000, or what the open file limit and --memory allow]
     #[arg(long, env = "ROOST_MAX_CONNECTIONS", value_name = "N", value_parser = plainly::<usize>)]
     pub max_connections: Option<usize>,
-    /// The limit for in-memory state not yet written to the storage engine, such as 64MiB; at least 16MiB
+    /// The limit for in-memory state not yet written to the storage engine, such as 64MiB; at least 8MiB
     /// [default: 256MiB, or 1/16 of --memory]
     #[arg(long, env = "ROOST_DIRTY_BYTES", value_name = "SIZE")]
     pub dirty_bytes: Option<ByteSize>,
@@ -394,7 +395,9 @@ impl Settings {
         let log = self.log.as_deref().filter(|filter| !plain(filter).is_empty());
         let collector = self.otlp_endpoint.as_deref().map(plain).filter(|url| !url.is_empty());
         let otlp = collector.map(|url| Otlp::new(url, self.otlp_rate)).transpose();
-        let memory = MemoryBudget(self.memory.map(|size| size.0));
+        let given_memory = self.memory.map(|size| MemoryBudget(Some(size.0)));
+        let memory = given_memory
+            .unwrap_or_else(|| MemoryBudget::under_limit(cgroup::memory_limit(Path::new("/"))));
         let domains = outside::domains(&words(self.acme_domains));
         let proxy = self.outbound_proxy.as_deref().map(plain).filter(|url| !url.is_empty());
         let proxy = proxy.map(outside::proxy).transpose();
@@ -420,7 +423,7 @@ impl Settings {
             verify_store: self.verify_store,
             memory,
             max_connections: self.max_connections,
-            dirty_bytes: self.dirty_bytes.map_or(memory.dirty_bytes(), |size| size.0),
+            dirty_bytes: self.dirty_bytes.map_or(memory.of(Share::Dirty), |size| size.0),
             log_keep_entries: self.log_keep_entries.unwrap_or(roost_cluster::LOG_KEEP_ENTRIES),
             max_file_size: self
                 .max_file_size
@@ -448,7 +451,7 @@ impl Settings {
             require_encryption: self.require_encryption,
             raises_default_limits: self.raise_default_limits.unwrap_or(false),
         };
-        node::check(&config)?;
+        node::check(&config, given_memory.unwrap_or_default())?;
         Ok(config)
     }
 }

@@ -1,79 +1,161 @@
-//! The `memory` setting: how one budget is divided among a node's caches, buffers and connections.
+//! The `memory` setting: how one budget is divided among everything that callers can grow.
 //!
-//! Each part gets a fixed share, and never more than its default. The shares add up to less than the budget: the rest is
-//! for the program itself, compaction, requests under way and the allocator's slack.
+//! Each [`Share`] is a fixed part of the budget, and never more than its default. The rest is for the program itself,
+//! compaction, requests under way and the allocator's slack.
 
 use roost_storage::limits;
 use roost_storage::log::LogOptions;
 
-/// The smallest budget. Below it, the fixed costs leave too little for the parts.
-pub(crate) const MIN_BUDGET: usize = 192 << 20;
-/// The smallest bound on dirty state: it must hold a few log entries of the largest size.
-pub(crate) const MIN_DIRTY_BYTES: usize = 4 * limits::MAX_ENTRY_BYTES;
-/// Memory per idle WebSocket, rounded up.
-const WEBSOCKET_BYTES: usize = 4 * 1024;
-/// Memory per idle QUIC connection, rounded up.
-const QUIC_SESSION_BYTES: usize = 32 * 1024;
+const KIB: usize = 1024;
+const MIB: usize = 1024 * KIB;
 
-/// The memory that a node may use, in bytes; without a budget, every part has its default.
+/// The smallest budget. Below it, the fixed costs leave too little for the shares.
+pub const MIN_BUDGET: usize = 128 * MIB;
+/// The smallest bound on dirty state: each of its two generations must hold a log entry of the largest size.
+pub(crate) const MIN_DIRTY_BYTES: usize = 2 * limits::MAX_ENTRY_BYTES;
+/// The budget for each WebSocket, which takes a sixteenth of that while it is idle.
+const BUDGET_PER_WEBSOCKET: usize = 64 * KIB;
+/// The budget for each QUIC session, which takes an eighth of that while it is idle.
+const BUDGET_PER_QUIC_SESSION: usize = 256 * KIB;
+/// The budget for each HTTP connection, whose buffers take up to an eighth of that.
+const BUDGET_PER_HTTP_CONNECTION: usize = MIB;
+
+/// A use of memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Share {
+    /// State that is not checkpointed yet. The store's read caches grow with it.
+    Dirty,
+    /// The engine's cache.
+    EngineCache,
+    /// Decoded messages.
+    MessageCache,
+    /// The newest log entries.
+    LogCache,
+    /// The filter of client IDs.
+    DedupFilter,
+    /// Building and merging the search index.
+    Search,
+    /// Commands that wait for their outcome.
+    Commands,
+    /// Frames and request bodies, until they are answered.
+    Input,
+    /// Frames and responses that clients have not read yet.
+    Output,
+    /// Watches of presence and profiles.
+    Watches,
+    /// The texts of streaming messages.
+    Streaming,
+    /// The parts of files that are being uploaded or downloaded.
+    Transfers,
+    /// The users' rate limiters.
+    Limiters,
+}
+
+impl Share {
+    pub const ALL: [Self; 13] = [
+        Self::Dirty,
+        Self::EngineCache,
+        Self::MessageCache,
+        Self::LogCache,
+        Self::DedupFilter,
+        Self::Search,
+        Self::Commands,
+        Self::Input,
+        Self::Output,
+        Self::Watches,
+        Self::Streaming,
+        Self::Transfers,
+        Self::Limiters,
+    ];
+
+    /// Its name in metrics.
+    pub fn name(self) -> &'static str {
+        self.row().0
+    }
+
+    /// Its name, its sixty-fourths of a budget, and its bytes without one.
+    fn row(self) -> (&'static str, usize, usize) {
+        match self {
+            Self::Dirty => ("dirty", 4, limits::DEFAULT_DIRTY_BYTES),
+            Self::EngineCache => ("engine_cache", 2, limits::ENGINE_CACHE_BYTES),
+            Self::MessageCache => ("message_cache", 1, limits::SEGMENT_CACHE_BYTES),
+            Self::LogCache => ("log_cache", 1, LogOptions::default().cache_bytes),
+            Self::DedupFilter => ("dedup_filter", 3, limits::MAX_SEEN_RECORDS / 2 * 3),
+            Self::Search => ("search", 4, 128 * MIB),
+            Self::Commands => ("commands", 4, 64 * MIB),
+            Self::Input => ("input", 4, 128 * MIB),
+            Self::Output => ("output", 4, 512 * MIB),
+            Self::Watches => ("watches", 6, 1024 * MIB),
+            Self::Streaming => ("streaming", 2, 64 * MIB),
+            Self::Transfers => ("transfers", 8, 512 * MIB),
+            Self::Limiters => ("limiters", 1, 256 * MIB),
+        }
+    }
+}
+
+/// The memory that a node may use, in bytes; without a budget, every share has its default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MemoryBudget(pub Option<usize>);
 
 impl MemoryBudget {
-    /// The budget divided by `parts`, capped at `default`.
-    fn share(self, parts: usize, default: usize) -> usize {
-        self.0.map_or(default, |budget| default.min(budget / parts))
+    /// The default under a container's memory limit. It leaves a quarter to the system's buffers and file cache.
+    pub(crate) fn under_limit(limit: Option<usize>) -> Self {
+        Self(limit.map(|limit| MIN_BUDGET.max(limit / 4 * 3)))
     }
 
-    /// Dirty state. The store keeps as much again for reading, and a checkpoint needs working memory in proportion.
-    pub(crate) fn dirty_bytes(self) -> usize {
-        self.share(16, limits::DEFAULT_DIRTY_BYTES).max(MIN_DIRTY_BYTES)
+    /// A share's size in bytes.
+    pub fn of(self, share: Share) -> usize {
+        let (_, sixty_fourths, default) = share.row();
+        self.0.map_or(default, |budget| default.min(budget / 64 * sixty_fourths))
+    }
+
+    /// A number that holds without a budget, lowered in proportion to a share.
+    pub fn scale(self, share: Share, default: usize) -> usize {
+        (default as u128 * self.of(share) as u128 / Self(None).of(share) as u128) as usize
     }
 
     /// The largest `dirty_bytes` that may be set with this budget.
     pub(crate) fn max_dirty_bytes(self) -> usize {
-        self.share(8, usize::MAX)
+        self.count(8, usize::MAX)
     }
 
-    /// The engine's block cache.
-    pub fn engine_cache_bytes(self) -> usize {
-        self.share(32, limits::ENGINE_CACHE_BYTES)
-    }
-
-    /// Decoded message segments.
-    pub fn segment_cache_bytes(self) -> usize {
-        self.share(64, limits::SEGMENT_CACHE_BYTES)
-    }
-
-    /// Records in the filter of client ids. Each takes a byte and a half.
+    /// Records in the filter of client IDs.
     pub fn seen_records(self) -> usize {
-        self.share(32, limits::MAX_SEEN_RECORDS)
+        self.scale(Share::DedupFilter, limits::MAX_SEEN_RECORDS)
     }
 
     /// The log's options, with its cache of entries.
     pub fn log_options(self) -> LogOptions {
-        let defaults = LogOptions::default();
-        LogOptions { cache_bytes: self.share(64, defaults.cache_bytes), ..defaults }
-    }
-
-    /// One of the edge's two buffers: commands that wait for their outcome, or frames that wait for clients.
-    pub fn buffer_bytes(self, default: usize) -> usize {
-        self.share(16, default)
+        LogOptions { cache_bytes: self.of(Share::LogCache), ..LogOptions::default() }
     }
 
     /// How many WebSockets may be open.
     pub fn websockets(self, default: usize) -> usize {
-        self.share(Self::for_websockets(1), default)
+        self.count(BUDGET_PER_WEBSOCKET, default)
     }
 
-    /// The budget that allows `count` connections.
+    /// The budget that allows `count` WebSockets.
     pub(crate) fn for_websockets(count: usize) -> usize {
-        count.saturating_mul(16 * WEBSOCKET_BYTES)
+        count.saturating_mul(BUDGET_PER_WEBSOCKET)
     }
 
     /// How many QUIC sessions may be open.
     pub fn quic_sessions(self, default: usize) -> usize {
-        self.share(8 * QUIC_SESSION_BYTES, default)
+        self.count(BUDGET_PER_QUIC_SESSION, default)
+    }
+
+    /// How many HTTP connections may be open.
+    pub fn http_connections(self, default: usize) -> usize {
+        self.count(BUDGET_PER_HTTP_CONNECTION, default)
+    }
+
+    /// How many connections of each transport may be in their handshake.
+    pub fn handshakes(self, default: usize) -> usize {
+        self.count(2 * BUDGET_PER_HTTP_CONNECTION, default)
+    }
+
+    fn count(self, budget_for_each: usize, default: usize) -> usize {
+        self.0.map_or(default, |budget| default.min(budget / budget_for_each))
     }
 }
 
@@ -81,33 +163,28 @@ impl MemoryBudget {
 mod tests {
     use super::*;
 
-    /// The sum of all parts' limits.
-    fn total(memory: MemoryBudget) -> usize {
-        2 * memory.dirty_bytes()
-            + memory.dirty_bytes() / 4
-            + memory.engine_cache_bytes()
-            + memory.segment_cache_bytes()
-            + memory.seen_records() * 3 / 2
-            + memory.log_options().cache_bytes
-            + 2 * memory.buffer_bytes(usize::MAX)
-            + memory.websockets(usize::MAX) * WEBSOCKET_BYTES
-            + memory.quic_sessions(usize::MAX) * QUIC_SESSION_BYTES
-    }
-
     #[test]
-    fn the_parts_leave_a_third_of_any_budget() {
+    fn the_shares_leave_a_quarter_of_any_budget() {
         for budget in [MIN_BUDGET, 256 << 20, 1 << 30, 64 << 30] {
-            assert!(total(MemoryBudget(Some(budget))) <= budget / 3 * 2, "{budget}");
+            let shares = Share::ALL.map(|share| MemoryBudget(Some(budget)).of(share));
+            assert!(shares.iter().sum::<usize>() <= budget / 4 * 3, "{budget}");
         }
+        assert_eq!(MemoryBudget(Some(MIN_BUDGET)).of(Share::Dirty), MIN_DIRTY_BYTES);
     }
 
     #[test]
     fn a_large_budget_is_the_same_as_none() {
         for memory in [MemoryBudget(None), MemoryBudget(Some(1 << 40))] {
-            assert_eq!(memory.dirty_bytes(), limits::DEFAULT_DIRTY_BYTES);
-            assert_eq!(memory.engine_cache_bytes(), limits::ENGINE_CACHE_BYTES);
+            assert_eq!(memory.of(Share::Dirty), limits::DEFAULT_DIRTY_BYTES);
             assert_eq!(memory.seen_records(), limits::MAX_SEEN_RECORDS);
             assert_eq!(memory.quic_sessions(50_000), 50_000);
         }
+    }
+
+    #[test]
+    fn a_container_gives_three_quarters_of_its_limit_but_never_too_little_to_start() {
+        let limits = [None, Some(256 * MIB), Some(64 * MIB)];
+        let budgets = limits.map(|limit| MemoryBudget::under_limit(limit).0);
+        assert_eq!(budgets, [None, Some(192 * MIB), Some(MIN_BUDGET)]);
     }
 }

@@ -152,7 +152,8 @@ impl NodeConfig {
     }
 }
 
-pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
+/// `memory` is the budget that was set: a default one must never prevent a start.
+pub(crate) fn check(config: &NodeConfig, memory: MemoryBudget) -> Result<(), ConfigError> {
     let invalid = |message: String| Err(ConfigError::Invalid(message));
     if config.node_id == 0 {
         return invalid("node-id: node IDs start at 1".into());
@@ -189,18 +190,18 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
         );
     }
     check_provider(config)?;
-    if config.memory.0.is_some_and(|budget| budget < MIN_BUDGET) {
+    if memory.0.is_some_and(|budget| budget < MIN_BUDGET) {
         return invalid(format!("memory: at least {}MiB are needed", MIN_BUDGET >> 20));
     }
     match config.max_connections {
         Some(count) if !(1..=MAX_CONNECTIONS).contains(&count) => {
             return invalid(format!("max-connections: must be from 1 to {MAX_CONNECTIONS}"));
         }
-        Some(count) if config.memory.websockets(count) < count => {
+        Some(count) if memory.websockets(count) < count => {
             return invalid(format!(
                 "max-connections: this memory budget allows {}; for {count}, set memory to {}MiB or \
                  unset it",
-                config.memory.websockets(count),
+                memory.websockets(count),
                 MemoryBudget::for_websockets(count).div_ceil(1 << 20)
             ));
         }
@@ -209,7 +210,7 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
     if config.dirty_bytes < MIN_DIRTY_BYTES {
         return invalid(format!("dirty-bytes: at least {MIN_DIRTY_BYTES} are needed"));
     }
-    if config.dirty_bytes > config.memory.max_dirty_bytes() {
+    if config.dirty_bytes > memory.max_dirty_bytes() {
         return invalid("dirty-bytes: at most an eighth of memory; unset it to derive it".into());
     }
     if config.max_file_size > crate::limits::MAX_UPLOAD_BYTES {

@@ -158,7 +158,7 @@ fn contradictions_are_errors_that_name_the_setting() {
         (&["--outbound-proxy", "socks5://a:1080"], "outbound-proxy"),
         (&["--allowed-origins", "https://chat.example.org/app"], "allowed-origins"),
         (&["--dirty-bytes", "1KiB"], "dirty-bytes"),
-        (&["--memory", "191MiB"], "memory"),
+        (&["--memory", "127MiB"], "memory"),
         (&["--max-connections", "0"], "max-connections"),
         (&["--memory", "256MiB", "--max-connections", "4097"], "max-connections"),
         (&["--memory", "256MiB", "--dirty-bytes", "33MiB"], "dirty-bytes"),

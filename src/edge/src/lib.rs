@@ -7,8 +7,8 @@
 //! | --- | --- |
 //! | [`listeners`] | accepts connections: QUIC, WebSocket, the simulation's |
 //! | [`session`] | one connection's requests and pushes, the same on both transports |
-//! | [`bounds`] | limits connections and unsent bytes |
-//! | [`limits`] | limits the size of HTTP requests |
+//! | [`bounds`] | limits connections |
+//! | [`limits`] | limits the size of requests |
 //! | [`http`] | the API for backends and operators |
 //! | [`pages`] | what a browser sees: chat, console, the API's reference |
 
@@ -36,7 +36,6 @@ use tokio::net::TcpListener;
 
 use bounds::admission::Gate;
 use bounds::load::{BUSY_SESSIONS, Load};
-use bounds::unsent::Unsent;
 use listeners::quic;
 
 pub use http::stand_in::{Judge, stand_in};
@@ -49,7 +48,6 @@ pub(crate) struct Context {
     service: Arc<Service>,
     features: Arc<features::Features>,
     gate: Gate,
-    unsent: Unsent,
     load: Load,
     /// Whether metrics have their own port, so that the client port protects them.
     has_metrics_port: bool,
@@ -60,7 +58,6 @@ impl Context {
         let service = Arc::<Service>::clone(core);
         Arc::new(Self {
             gate: Gate::new(&service.options),
-            unsent: Unsent::within(service.options.max_unsent_bytes),
             load,
             has_metrics_port,
             features: features::Features::new(core),

@@ -169,7 +169,7 @@ impl Node {
         auth.verifier.accept_audiences(&config.token_audiences);
         auth.verifier.limit_application(config.token_rights);
         auth.verifier.limit_providers(&config.token_issuers, config.token_provider_rights);
-        let hub = Hub::new();
+        let hub = Hub::within(config.memory);
         hub.set_quarantine(data.join(quarantine::FOLDER));
         let options = cluster_options(config, &keys, store_id, Arc::clone(hub.search_index()))?;
         let lost = stopped::lost_nodes(data)?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use roost_backups::SHARD;
 use roost_cluster::checkpoints;
-use roost_config::NodeConfig;
+use roost_config::{NodeConfig, Share};
 use roost_storage::Fault;
 use roost_storage::engine::{self, EngineKind};
 use roost_storage::fs::Disk;
@@ -24,7 +24,7 @@ fn open_engine_and_store(
     let options = StoreOptions {
         shard: SHARD,
         dirty_bytes: config.dirty_bytes,
-        segment_cache_bytes: config.memory.segment_cache_bytes(),
+        segment_cache_bytes: config.memory.of(Share::MessageCache),
         seen_records: config.memory.seen_records(),
         checkpoint_early: checkpoints::early(config.node_id),
         // sled drops what it cannot read, without an error.
@@ -33,7 +33,7 @@ fn open_engine_and_store(
     };
     let open = || {
         let folder = config.data.join(&shard).join("engine");
-        let engine = engine::open_with_cache(kind, &folder, config.memory.engine_cache_bytes())?;
+        let engine = engine::open_with_cache(kind, &folder, config.memory.of(Share::EngineCache))?;
         Store::open(disk.clone(), &shard.join("state"), slow_disk::guard(engine), options)
     };
     // An engine that finds its files damaged may not say so in any better way.

@@ -13,6 +13,7 @@
 //! | [`proof`] | authenticates tokens, and proves rights to operations |
 //! | [`lease`] | ends what a token has opened, once it expires or is revoked |
 //! | [`revocations`] | revokes a leaked token with all that it has issued |
+//! | [`memory`] | divides the memory that callers can take |
 //! | [`reads`] | reads the store: fresh enough, and cut to a frame |
 //! | [`hub`] | who is connected, and waking their sessions |
 //! | [`messages`] to [`bots`] | one module for each feature, named as in the protocol and the store |
@@ -28,6 +29,7 @@ mod options;
 mod features;
 pub mod errors;
 pub mod limits;
+pub mod memory;
 pub mod convert;
 mod proof;
 mod lease;
@@ -86,6 +88,7 @@ use std::time::Duration;
 use opentelemetry::trace::SpanContext;
 use roost_cluster::jobs::Jobs;
 use roost_cluster::{Cluster, NodeId};
+use roost_config::Share;
 use roost_config::auth::Auth;
 use roost_outbound::{Health, Network};
 use roost_storage::command::Rejection;
@@ -246,7 +249,7 @@ impl Service {
             budget: Budget::new(&options, cluster.timing()),
             typing_throttle: TypingThrottle::default(),
             searches: search::Searches::default(),
-            transfers: files::Slots::default(),
+            transfers: files::Slots::within(hub.memory.budget.of(Share::Transfers)),
             webhooks: CallStatuses::default(),
             filter: Filter::new(health.of(outbound::FILTER, "")),
             settings: settings::active::Cache::default(),
@@ -254,7 +257,9 @@ impl Service {
             changing_signer: tokio::sync::Mutex::default(),
             corruption: Arc::default(),
             certificates_end_ms: None.into(),
-            rate_limiters: policies::rates::RateLimiters::default(),
+            rate_limiters: policies::rates::RateLimiters::within(
+                hub.memory.budget.of(Share::Limiters),
+            ),
             unrecorded_bytes: policies::disk_shares::Unrecorded::default(),
             links: admin::Links::default(),
             check: admin::Check::default(),
@@ -273,6 +278,11 @@ impl Service {
         });
         jobs::start_local(&service);
         service
+    }
+
+    /// The memory that callers can take.
+    pub fn memory(&self) -> &memory::Memory {
+        &self.hub.memory
     }
 
     /// The deadline of a request that starts now.

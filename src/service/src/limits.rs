@@ -17,7 +17,7 @@ pub use crate::presence::MAX_WATCHED;
 pub const MAX_RECEIVER_RESPONSE_BYTES: usize = 2 * 1024 * 1024;
 /// An upload of at most this many bytes waits for no other user's. A download always gets pieces of this length.
 pub const SMALL_TRANSFER_BYTES: usize = 128 * 1024;
-/// Maximum concurrent uploads per node above [`SMALL_TRANSFER_BYTES`]. Others wait.
+/// Maximum concurrent uploads per node above [`SMALL_TRANSFER_BYTES`], without a memory budget. Others wait.
 pub const MAX_TRANSFERS: usize = 256;
 /// Maximum concurrent uploads, and concurrent part reads, per user. Others wait.
 pub const MAX_TRANSFERS_PER_USER: usize = 8;
@@ -63,10 +63,6 @@ pub const MAX_SIGNAL_MEMBERS: usize = 256;
 pub const FILTERED_PIECES_PER_SECOND: u32 = 10;
 /// Calls of the filter for one user that a node makes at a time.
 pub const FILTER_CALLS_PER_USER: usize = 64;
-/// Memory for the texts of streaming messages at each node, in bytes.
-pub const STREAMING_BYTES: usize = 64 * 1024 * 1024;
-/// One sender's maximum share of [`STREAMING_BYTES`].
-pub const STREAMING_BYTES_PER_USER: usize = 16 * 1024 * 1024;
 /// Minimum interval between last-seen updates on connect or disconnect, in milliseconds.
 pub const LAST_SEEN_MS: u64 = 60 * 1_000;
 /// Interval of last-seen updates for connected users, in milliseconds.

@@ -9,6 +9,7 @@ mod format;
 mod files;
 mod jobs;
 mod latency;
+mod memory;
 mod outbound_calls;
 mod recent;
 mod search;
@@ -165,6 +166,7 @@ metrics! {
         pub certificate: CertificateMetrics = group;
         latency: LatencyMetrics = group;
         files: FileMetrics = group;
+        pub(crate) memory: memory::MemoryMetrics = group;
         pub outbound: OutboundMetrics = group;
         pub(crate) search: search::SearchMetrics = group;
         acknowledged: TimingsHistogram = "acknowledge_seconds",

@@ -7,13 +7,15 @@ use std::time::Duration;
 use ipnet::IpNet;
 use roost_cluster::NodeId;
 use roost_config::limits::{DEFAULT_FILE_BYTES, DEFAULT_FILE_QUOTA_BYTES};
-use roost_config::{NodeConfig, Otlp, PlainHttp, TlsFiles, open_files};
+use roost_config::{MemoryBudget, NodeConfig, Otlp, PlainHttp, Share, TlsFiles, open_files};
 use roost_protocol::limits::{CONNECT_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS};
 use tokio::sync::mpsc;
 use url::Url;
 
 /// Minimum connections of each kind, however low the open file limit is.
 const MIN_CONNECTIONS: usize = 8;
+/// A QUIC session's window without a memory budget.
+const QUIC_WINDOW_BYTES: usize = 512 * 1024;
 /// Scaled for slow links, this gives a request the time for several elections. Clients wait for it, so it grows late.
 const BASE_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -59,8 +61,8 @@ pub struct EdgeOptions {
     pub max_websockets: usize,
     /// Maximum QUIC sessions: each takes eight times the memory of a WebSocket.
     pub max_quic_sessions: usize,
-    /// Limit of unsent bytes across all clients; above it, each connection may buffer only a little.
-    pub max_unsent_bytes: usize,
+    /// Bytes that one QUIC session may have on their way to this node. Twice as many may be on their way to it.
+    pub quic_window_bytes: u32,
     /// Maximum commands in flight; further ones get `overloaded`.
     pub max_commands: usize,
     /// Maximum bytes of commands in flight.
@@ -125,9 +127,9 @@ impl EdgeOptions {
             max_sessions: 50_000,
             max_websockets: 50_000,
             max_quic_sessions: 50_000,
-            max_unsent_bytes: 128 * 1024 * 1024,
+            quic_window_bytes: QUIC_WINDOW_BYTES as u32,
             max_commands: 16_384,
-            max_command_bytes: 64 * 1024 * 1024,
+            max_command_bytes: MemoryBudget::default().of(Share::Commands),
             max_arrivals: 512,
             max_http_connections: 1_024,
             max_handshakes: 512,
@@ -153,12 +155,15 @@ impl EdgeOptions {
 impl From<&NodeConfig> for EdgeOptions {
     fn from(config: &NodeConfig) -> Self {
         let defaults = Self::on(config.listen);
+        let memory = config.memory;
         // Every TCP connection uses a file descriptor, and is of one of these three kinds.
         let files = open_files::for_clients();
-        let arrivals = (files / 8).clamp(MIN_CONNECTIONS, defaults.max_arrivals);
-        let http = (files / 4).clamp(MIN_CONNECTIONS, defaults.max_http_connections);
+        let arrivals = (files / 8).clamp(MIN_CONNECTIONS, memory.handshakes(defaults.max_arrivals));
+        let http = (files / 4)
+            .clamp(MIN_CONNECTIONS, memory.http_connections(defaults.max_http_connections));
         let websockets = files.saturating_sub(arrivals + http).max(MIN_CONNECTIONS);
         let sessions = config.max_connections.unwrap_or(defaults.max_sessions);
+        let for_search = |default: u64| memory.scale(Share::Search, default as usize) as u64;
         Self {
             metrics_listen: config.metrics_listen,
             raises_default_limits: config.raises_default_limits,
@@ -179,10 +184,17 @@ impl From<&NodeConfig> for EdgeOptions {
             max_arrivals: arrivals,
             max_http_connections: http,
             max_sessions: sessions,
-            max_websockets: websockets.min(config.memory.websockets(sessions)),
-            max_quic_sessions: config.memory.quic_sessions(sessions),
-            max_command_bytes: config.memory.buffer_bytes(defaults.max_command_bytes),
-            max_unsent_bytes: config.memory.buffer_bytes(defaults.max_unsent_bytes),
+            max_websockets: websockets
+                .min(config.max_connections.unwrap_or(memory.websockets(sessions))),
+            max_quic_sessions: memory.quic_sessions(sessions),
+            max_handshakes: memory.handshakes(defaults.max_handshakes),
+            max_command_bytes: memory.of(Share::Commands),
+            quic_window_bytes: memory.scale(Share::Input, QUIC_WINDOW_BYTES) as u32,
+            search: roost_search::Options {
+                batch_messages: for_search(defaults.search.batch_messages),
+                segment_documents: for_search(defaults.search.segment_documents),
+                ..defaults.search
+            },
             barrier_timeout: config.peer_latency.scale(defaults.barrier_timeout),
             request_timeout: defaults
                 .request_timeout
@@ -202,7 +214,8 @@ mod tests {
     fn the_memory_budget_sizes_buffers_and_connections() {
         let settings = Settings { memory: Some(ByteSize(256 << 20)), ..Settings::default() };
         let edge = EdgeOptions::from(&settings.resolve().unwrap());
-        assert_eq!((edge.max_command_bytes, edge.max_unsent_bytes), (16 << 20, 16 << 20));
+        assert_eq!((edge.max_command_bytes, edge.quic_window_bytes), (16 << 20, 64 << 10));
+        assert!(edge.max_http_connections <= 256 && edge.max_arrivals <= 128);
         assert_eq!(edge.max_quic_sessions, 1_024);
         assert!(edge.max_websockets <= 4_096);
     }

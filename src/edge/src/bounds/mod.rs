@@ -1,11 +1,9 @@
-//! Limits on clients' connections and unsent bytes.
+//! Limits on clients' connections.
 //!
 //! Excess clients are rejected at once, with a retry delay; admitted work is completed.
 
 pub(crate) mod slot_pool;
 
 pub(crate) mod admission;
-
-pub(crate) mod unsent;
 
 pub(crate) mod load;

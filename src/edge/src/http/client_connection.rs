@@ -7,6 +7,7 @@
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::{Context as TaskContext, Poll};
 use std::time::Duration;
@@ -15,7 +16,8 @@ use axum::extract::Request;
 use axum::http::header::{ACCEPT, CONNECTION};
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse as _, Redirect, Response};
-use hyper::body::Incoming;
+use futures_util::task::AtomicWaker;
+use hyper::body::{Body as _, Incoming};
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
@@ -23,6 +25,7 @@ use roost_api::health::{LIVENESS_PATH, READINESS_PATH};
 use roost_protocol::{ErrorBody, ErrorCode, WEBSOCKET_PATH};
 use roost_service::Lease;
 use roost_service::limits::TRANSFER_TIMEOUT;
+use roost_service::memory::Evict;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::{Instant, Sleep, sleep_until};
 
@@ -30,6 +33,7 @@ use super::ApiError;
 use super::audit::ClientAddress;
 use super::files::Transfer;
 use super::guard::Leased;
+use super::memory::Connection;
 use super::phase::{Phase, PhaseTracker};
 use crate::Context;
 use crate::bounds::slot_pool::{Origin, Slot};
@@ -69,6 +73,16 @@ pub(super) struct HttpClient {
     held: Mutex<HeldSlot>,
     /// The lease of the streamed response in progress, whose body owns it.
     lease: Mutex<Weak<Lease>>,
+    /// Whether its memory was given to another, and the task to wake then.
+    is_evicted: AtomicBool,
+    task: AtomicWaker,
+}
+
+impl Evict for HttpClient {
+    fn evict(&self) {
+        self.is_evicted.store(true, Ordering::Release);
+        self.task.wake();
+    }
 }
 
 /// The slot that a client holds.
@@ -86,7 +100,16 @@ impl HttpClient {
         tracker: PhaseTracker,
     ) -> Self {
         let held = Mutex::new(HeldSlot { slot, is_provisional: true });
-        Self { context, routes, client_info, tracker, held, lease: Mutex::default() }
+        Self {
+            context,
+            routes,
+            client_info,
+            tracker,
+            held,
+            lease: Mutex::default(),
+            is_evicted: false.into(),
+            task: AtomicWaker::new(),
+        }
     }
 
     pub(super) fn context(&self) -> &Arc<Context> {
@@ -99,6 +122,8 @@ impl HttpClient {
         mut request: Request<Incoming>,
     ) -> Result<Response, Infallible> {
         self.tracker.enter(Phase::Handling);
+        self.tracker.set_has_body(!request.body().is_end_stream());
+        request.extensions_mut().insert(Connection(Arc::<Self>::downgrade(&self)));
         request.extensions_mut().insert(self.client_info.origin);
         request.extensions_mut().insert(ClientAddress(self.client_info.address));
         if self.client_info.tls_flag.is_tls() {
@@ -166,11 +191,12 @@ impl HttpClient {
             Phase::ReadingHead => options.connect_timeout,
             Phase::Handling => return (None, None),
             Phase::Responding if self.tracker.is_transfer() => TRANSFER_TIMEOUT,
-            Phase::Responding => options.write_timeout,
+            Phase::Responding | Phase::Draining => options.write_timeout,
         };
         let evictable_at = match phase {
             _ if self.held.lock().is_provisional => Some(since + ARRIVAL_TIMEOUT),
             Phase::Idle => Some(since),
+            Phase::Draining => Some(since + ARRIVAL_TIMEOUT),
             _ => None,
         };
         (evictable_at, Some(since + max))
@@ -222,6 +248,13 @@ impl TimeoutWatcher {
 
     /// Ready when the connection must close. Poll it after anything that may change the phase.
     pub(super) fn poll_end(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
+        let HttpClient { task, is_evicted, tracker, context, .. } = &*self.http_client;
+        task.register(cx.waker());
+        if is_evicted.load(Ordering::Acquire)
+            || tracker.now().0 == Phase::Draining && context.is_stopping()
+        {
+            return Poll::Ready(());
+        }
         loop {
             let (evictable_at, end) = self.http_client.limits();
             let now = Instant::now();

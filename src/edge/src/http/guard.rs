@@ -31,6 +31,7 @@ use tracing::Instrument as _;
 use super::ApiError;
 use super::audit::SharedDetails;
 use super::files::{is_upload, tus};
+use super::memory::Claims;
 use super::route::Scoped;
 use crate::Context;
 use crate::limits::MAX_REQUEST_ID_BYTES;
@@ -73,12 +74,14 @@ pub(super) async fn require(
     }
     context.meter_request(&by).await?;
     request.extensions_mut().insert(by.clone());
+    let mut claims = Claims::new(context.memory(), &by.user, &request);
+    let request = claims.read_body(request).await?;
     let answer = super::trace::answer(&context, by.rights, request, next);
     let response = Requester::of(&by).scope(answer).await;
     if is_read || response.status().is_client_error() {
         by.check_not_revoked(&context)?;
     }
-    Ok(while_valid(context, by.into(), response))
+    Ok(while_valid(context, by.into(), claims.hold(response).await?))
 }
 
 async fn check_limits(by: &Lease, scoped: Scoped, request: &mut Request) -> Result<(), ApiError> {

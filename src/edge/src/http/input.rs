@@ -18,7 +18,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::ApiError;
 use super::route::{Describe, Shape};
 use super::unknown::UnknownFields;
-use crate::limits::MAX_REQUEST_BODY_BYTES;
+use crate::limits::MAX_PUBLIC_BODY_BYTES;
 
 /// The parameters in a path.
 pub(crate) struct Path<T>(pub(crate) T);
@@ -92,13 +92,20 @@ fn record_unknown(unknown: &UnknownFields) -> impl FnMut(serde_ignored::Path<'_>
     |path| unknown.record(&path.to_string())
 }
 
+/// Only a route without a token can meet the limit here: the guard has [read](super::memory) any other long body.
 fn body_read_error(why: &BytesRejection) -> ApiError {
-    if why.status() == StatusCode::PAYLOAD_TOO_LARGE {
-        let message = format!("the request body is longer than {MAX_REQUEST_BODY_BYTES} bytes");
-        ApiError::new(ErrorCode::TooLarge, message)
-    } else {
-        ApiError::new(ErrorCode::BadRequest, "the request body ended early")
+    match why.status() {
+        StatusCode::PAYLOAD_TOO_LARGE => body_too_large(MAX_PUBLIC_BODY_BYTES),
+        _ => body_ended_early(),
     }
+}
+
+pub(super) fn body_too_large(max_bytes: usize) -> ApiError {
+    ApiError::new(ErrorCode::TooLarge, format!("the request body is longer than {max_bytes} bytes"))
+}
+
+pub(super) fn body_ended_early() -> ApiError {
+    ApiError::new(ErrorCode::BadRequest, "the request body ended early")
 }
 
 /// An error that names the invalid field.

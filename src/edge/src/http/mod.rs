@@ -11,6 +11,7 @@ pub(crate) mod stand_in;
 mod client_connection;
 mod phase;
 mod guard;
+mod memory;
 pub(crate) mod audit;
 mod unknown;
 pub(crate) mod input;
@@ -55,7 +56,7 @@ use axum::middleware::{from_fn, from_fn_with_state};
 
 use self::route::Route;
 use super::Context;
-use super::limits::MAX_REQUEST_BODY_BYTES;
+use super::limits::MAX_PUBLIC_BODY_BYTES;
 use super::listeners::ws;
 use super::pages::{self, dev, links};
 
@@ -120,7 +121,7 @@ pub(crate) fn router(context: &Arc<Context>) -> Router {
         let log = audit::RouteLog::of(&route);
         let handler = route.into_handler();
         let handler = match access {
-            None => handler,
+            None => handler.layer(DefaultBodyLimit::max(MAX_PUBLIC_BODY_BYTES)),
             Some(rights) => {
                 let guard = guard::Guard { context: Arc::clone(context), rights, scoped, is_read };
                 handler
@@ -137,7 +138,6 @@ pub(crate) fn router(context: &Arc<Context>) -> Router {
     router
         .fallback(error::no_such_route)
         .method_not_allowed_fallback(error::no_such_method)
-        .layer(DefaultBodyLimit::max(MAX_REQUEST_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(context), guard::enforce_timeout))
         .layer(guard::cors_layer(context))
         .layer(from_fn_with_state(Arc::clone(context), files::tus::versioned))

@@ -6,7 +6,6 @@
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use parking_lot::Mutex;
@@ -29,40 +28,56 @@ pub(super) enum Phase {
     Handling,
     /// Writing the response.
     Responding,
+    /// Discarding the rest of a refused request's body. Closing with unread data resets the connection, and a client that is
+    /// still sending would never see the response.
+    Draining,
 }
 
 /// The phase and its start time. Clones share them.
 #[derive(Debug, Clone)]
-pub(super) struct PhaseTracker(Arc<Mutex<(Phase, Instant)>>, Arc<AtomicBool>);
+pub(super) struct PhaseTracker(Arc<Mutex<State>>);
+
+#[derive(Debug)]
+struct State {
+    current: (Phase, Instant),
+    has_body: bool,
+    is_transfer: bool,
+}
 
 impl PhaseTracker {
     /// The initial state. Proxies and browsers connect before they have a request.
     pub(super) fn begin() -> Self {
-        Self(Arc::new(Mutex::new((Phase::Idle, Instant::now()))), Arc::default())
+        let current = (Phase::Idle, Instant::now());
+        Self(Arc::new(Mutex::new(State { current, has_body: false, is_transfer: false })))
     }
 
     /// The phase and its start time.
     pub(super) fn now(&self) -> (Phase, Instant) {
-        *self.0.lock()
+        self.0.lock().current
     }
 
     pub(super) fn enter(&self, phase: Phase) {
-        *self.0.lock() = (phase, Instant::now());
+        self.0.lock().current = (phase, Instant::now());
+    }
+
+    /// Sets whether the newest request has a body, which may be left unread.
+    pub(super) fn set_has_body(&self, has_body: bool) {
+        self.0.lock().has_body = has_body;
     }
 
     /// Sets whether the next response is a file, which may progress more slowly.
     pub(super) fn set_transfer(&self, is_transfer: bool) {
-        self.1.store(is_transfer, Ordering::Relaxed);
+        self.0.lock().is_transfer = is_transfer;
     }
 
     pub(super) fn is_transfer(&self) -> bool {
-        self.1.load(Ordering::Relaxed)
+        self.0.lock().is_transfer
     }
 
     fn transition(&self, from: Phase, to: Phase) {
-        let mut now = self.0.lock();
-        if now.0 == from {
-            *now = (to, Instant::now());
+        let mut state = self.0.lock();
+        if state.current.0 == from {
+            state.current = (to, Instant::now());
         }
     }
 }
@@ -71,21 +86,21 @@ impl PhaseTracker {
 pub(crate) struct TrackedStream {
     stream: MaybeTlsStream,
     tracker: PhaseTracker,
-    /// Bytes written since the write timeout was last restarted.
-    written: usize,
+    /// Bytes written or discarded since the timeout was last restarted.
+    moved: usize,
 }
 
 impl TrackedStream {
     pub(super) fn new(stream: MaybeTlsStream, tracker: PhaseTracker) -> Self {
-        Self { stream, tracker, written: 0 }
+        Self { stream, tracker, moved: 0 }
     }
 
-    fn wrote(&mut self, bytes: usize) -> usize {
-        self.written += bytes;
-        if self.written >= if self.tracker.is_transfer() { MIN_TRANSFER_BYTES } else { PART_BYTES }
-        {
-            self.written = 0;
-            self.tracker.transition(Phase::Responding, Phase::Responding);
+    /// Counts the progress of a phase, which restarts its timeout.
+    fn advance(&mut self, phase: Phase, bytes: usize) -> usize {
+        self.moved += bytes;
+        if self.moved >= if self.tracker.is_transfer() { MIN_TRANSFER_BYTES } else { PART_BYTES } {
+            self.moved = 0;
+            self.tracker.transition(phase, phase);
         }
         bytes
     }
@@ -116,7 +131,9 @@ impl AsyncWrite for TrackedStream {
     ) -> Poll<io::Result<usize>> {
         // A streamed response continues after a flush.
         self.tracker.transition(Phase::Idle, Phase::Responding);
-        Pin::new(&mut self.stream).poll_write(cx, bytes).map_ok(|bytes| self.wrote(bytes))
+        Pin::new(&mut self.stream)
+            .poll_write(cx, bytes)
+            .map_ok(|bytes| self.advance(Phase::Responding, bytes))
     }
 
     fn poll_write_vectored(
@@ -125,7 +142,9 @@ impl AsyncWrite for TrackedStream {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.tracker.transition(Phase::Idle, Phase::Responding);
-        Pin::new(&mut self.stream).poll_write_vectored(cx, slices).map_ok(|bytes| self.wrote(bytes))
+        Pin::new(&mut self.stream)
+            .poll_write_vectored(cx, slices)
+            .map_ok(|bytes| self.advance(Phase::Responding, bytes))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -140,6 +159,20 @@ impl AsyncWrite for TrackedStream {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
+        if self.tracker.now().0 != Phase::Draining {
+            ready!(Pin::new(&mut self.stream).poll_shutdown(cx))?;
+            if !self.tracker.0.lock().has_body {
+                return Poll::Ready(Ok(()));
+            }
+            self.tracker.enter(Phase::Draining);
+        }
+        let mut scratch = [0; 16 * 1024];
+        loop {
+            let mut discarded = ReadBuf::new(&mut scratch);
+            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut discarded))?;
+            if self.advance(Phase::Draining, discarded.filled().len()) == 0 {
+                return Poll::Ready(Ok(()));
+            }
+        }
     }
 }

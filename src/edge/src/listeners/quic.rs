@@ -17,21 +17,18 @@ use quinn::{Connection, EndpointConfig, Incoming, RecvStream, SendStream, VarInt
 pub(crate) use quinn::{Endpoint, ServerConfig};
 use roost_cluster::jobs::{self};
 use roost_protocol::frame::{FrameDecoder, FrameTooLarge, split_frame};
-use roost_protocol::limits::MAX_FRAME_BYTES;
 use roost_protocol::{ALPN, CloseCode, Framing};
 use socket2::SockRef;
 use tokio::time::timeout;
 
 use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, PartialFrame};
 use crate::bounds::slot_pool::{Origin, Slot};
+use crate::limits::MAX_CONNECT_BYTES;
 use crate::session::driver;
 use crate::{Certificate, Context, EdgeError, EdgeOptions};
 
-/// Bytes of one connection that may wait to be read: a frame, and a little of the next.
-const RECEIVE_WINDOW: u32 = MAX_FRAME_BYTES as u32 + 256 * 1024;
-/// Bytes of one connection that may wait to be acknowledged by the client, at first and at most.
+/// Bytes of one connection that may wait to be acknowledged by the client, at first.
 const MIN_SEND_WINDOW: u64 = 2 * BURST_BYTES as u64;
-const MAX_SEND_WINDOW: u64 = 1024 * 1024;
 /// Maximum incoming connections that wait to be accepted.
 const MAX_INCOMING: usize = 1_024;
 /// Buffer limits for connections not yet accepted: per connection, and in total.
@@ -79,8 +76,9 @@ fn transport(options: &EdgeOptions) -> quinn::TransportConfig {
         // The one stream of the protocol: a second can't be opened.
         .max_concurrent_bidi_streams(VarInt::from_u32(1))
         .max_concurrent_uni_streams(VarInt::from_u32(0))
-        .stream_receive_window(VarInt::from_u32(RECEIVE_WINDOW))
-        .receive_window(VarInt::from_u32(RECEIVE_WINDOW))
+        .stream_receive_window(VarInt::from_u32(options.quic_window_bytes))
+        // Until the client has authenticated.
+        .receive_window(VarInt::from_u32(MAX_CONNECT_BYTES as u32))
         .send_window(MIN_SEND_WINDOW)
         .datagram_receive_buffer_size(None)
         .keep_alive_interval(Some(options.keep_alive))
@@ -162,7 +160,7 @@ async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, h
         return;
     };
     let _open = context.metrics.connection("quic");
-    let link = Quic::new(connection, send, recv, context.options.idle_timeout);
+    let link = Quic::new(connection, send, recv, &context.options);
     driver::serve(context, link, Framing::Quic, refused).await;
     drop(permit);
 }
@@ -183,6 +181,8 @@ pub(crate) struct Quic {
     partial_frame: PartialFrame,
     /// Time for each part of a frame.
     read_timeout: Duration,
+    /// See [`EdgeOptions::quic_window_bytes`].
+    window_bytes: u32,
     /// The count of received datagrams at the last liveness probe.
     datagrams_at_probe: Option<u64>,
 }
@@ -192,7 +192,7 @@ impl Quic {
         connection: Connection,
         send: SendStream,
         recv: RecvStream,
-        read_timeout: Duration,
+        options: &EdgeOptions,
     ) -> Self {
         let (chunk, buffer, partial_frame) = Default::default();
         Self {
@@ -202,7 +202,8 @@ impl Quic {
             chunk,
             buffer,
             partial_frame,
-            read_timeout,
+            read_timeout: options.idle_timeout,
+            window_bytes: options.quic_window_bytes,
             datagrams_at_probe: None,
         }
     }
@@ -215,7 +216,8 @@ impl Quic {
     /// Lets the transport buffer little more than the path carries, since a response waits behind all of it.
     fn fit_send_window(&self) {
         let target = self.connection.stats().path.cwnd.saturating_mul(2);
-        self.connection.set_send_window(target.clamp(MIN_SEND_WINDOW, MAX_SEND_WINDOW));
+        let max = 2 * u64::from(self.window_bytes);
+        self.connection.set_send_window(target.min(max).max(MIN_SEND_WINDOW));
     }
 
     /// The next complete buffered frame.
@@ -290,6 +292,14 @@ impl Link for Quic {
         Poll::Ready(Ok(()))
     }
 
+    fn buffered_bytes(&self) -> usize {
+        self.buffer.capacity()
+    }
+
+    fn admitted(&mut self) {
+        self.connection.set_receive_window(VarInt::from_u32(self.window_bytes));
+    }
+
     fn probe(&mut self) {
         // QUIC sends its own keep-alives; only the reply has to be noticed.
         self.datagrams_at_probe =
@@ -298,6 +308,7 @@ impl Link for Quic {
 
     async fn close(mut self, close_reason: CloseReason, linger: Duration) {
         let Some((code, message)) = close_reason else { return };
+        self.buffer = BytesMut::new();
         if self.send.finish().is_ok() {
             // Let the closing frame arrive before the connection closes.
             let _ = timeout(linger, self.send.stopped()).await;

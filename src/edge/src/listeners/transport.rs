@@ -88,6 +88,14 @@ pub(crate) trait Link: Send + 'static {
     /// Writes queued data; ready once the outbox is empty.
     fn poll_write(&mut self, outbox: &mut Outbox, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
 
+    /// The memory of the input that is not a whole frame yet.
+    fn buffered_bytes(&self) -> usize {
+        0
+    }
+
+    /// Called once the client has authenticated.
+    fn admitted(&mut self) {}
+
     /// Sends a liveness probe with the next write.
     fn probe(&mut self);
 

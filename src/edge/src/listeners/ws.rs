@@ -335,11 +335,16 @@ impl Link for WebSocket {
         }
     }
 
+    fn buffered_bytes(&self) -> usize {
+        self.buffer.capacity() + self.decoder.buffered_bytes()
+    }
+
     fn probe(&mut self) {
         self.ping = true;
     }
 
     async fn close(mut self, close_reason: CloseReason, linger: Duration) {
+        (self.buffer, self.decoder) = Default::default();
         let payload = match close_reason {
             Some((code, reason)) => [&code.number().to_be_bytes(), reason.as_bytes()].concat(),
             // The peer closes: its close frame is answered.

@@ -4,6 +4,7 @@
 //! together. It holds no buffer while idle.
 
 mod clock;
+mod memory;
 mod pace;
 
 use std::cell::Cell;
@@ -23,12 +24,14 @@ use roost_service::devices::session::DeviceSession;
 use roost_service::devices::turns::Turns;
 use roost_service::hub::notifier::{Marks, Notifier};
 use roost_service::hub::registry::Registration;
+use roost_service::memory::Holder;
 use roost_service::requests::caller::Origin;
 use roost_service::requests::query::Reader;
 use roost_service::requests::submit::{Failure, Started};
 use roost_service::requests::table::answer;
 use tokio::time::{Instant, timeout};
 
+use self::memory::Claims;
 use super::early::EarlyFrames;
 use super::event::{Action, Event, Job};
 use super::machine::{Held, Session};
@@ -36,7 +39,7 @@ use super::sources::{Running, Source};
 use super::timer::{Deadlines, Timer};
 use crate::Context;
 use crate::bounds::load::Period;
-use crate::bounds::unsent::UnsentBytes;
+use crate::limits::UNCLAIMED_BYTES;
 use crate::listeners::transport::{CloseReason, Inbound, Link, Outbox};
 use crate::session::spans::Spans;
 
@@ -66,7 +69,7 @@ struct Driver<L> {
     link: L,
     early: EarlyFrames,
     outbox: Outbox,
-    unsent: UnsentBytes,
+    claims: Claims,
     running: Running<Done>,
     input: Source,
     shutdown: Source,
@@ -121,17 +124,18 @@ impl<L: Link> Driver<L> {
             write: None,
             release: None,
         };
+        let notifier = Arc::new(Notifier::default());
         Self {
             session: Session::new(framing, rand::random()),
             link,
             early: EarlyFrames::default(),
             outbox: Outbox::default(),
-            unsent: context.unsent.share(),
+            claims: Claims::new(context.memory(), &notifier, Holder::Strangers),
             running: Running::new(task),
             input: Source::new(task),
             shutdown: Source::new(task),
             turns: Turns::default(),
-            notifier: Arc::new(Notifier::default()),
+            notifier,
             registration: None,
             must_recheck_device: false,
             device_session: None,
@@ -182,11 +186,11 @@ impl<L: Link> Driver<L> {
             if left == 0 {
                 // Yield to other tasks.
                 cx.waker().wake_by_ref();
-                return ControlFlow::Continue(());
+                return self.claim_memory();
             }
             let any_expired = self.poll_deadlines()?;
             if !written && !any_expired {
-                return ControlFlow::Continue(());
+                return self.claim_memory();
             }
         }
     }
@@ -232,11 +236,10 @@ impl<L: Link> Driver<L> {
             if let Some(code) = self.why_withhold(&event) {
                 event = Event::End(code);
             }
-            self.session.set_max_unsent(self.unsent.capacity());
+            let event = self.fit_memory(event);
             let (request, unsent) = (pace::Work::of(&event), self.session.unsent_bytes());
             self.session.step(&|| self.context.unix_ms(), event, &mut actions);
             self.pace(request, unsent);
-            self.unsent.set(self.session.unsent_bytes());
             flow = actions.drain(..).try_for_each(|action| {
                 self.execute(action).map_continue(|event| {
                     match event {
@@ -302,6 +305,9 @@ impl<L: Link> Driver<L> {
                     0 => self.notifier.be_quiet(),
                     _ => self.notifier.be_attentive(),
                 }
+                let holder = Holder::Named(device_session.user.clone());
+                self.claims = Claims::new(self.context.memory(), &self.notifier, holder);
+                self.link.admitted();
                 self.registration = Some(registration);
                 self.device_session = Some(device_session);
                 self.expires_at_ms = expires_at_ms;
@@ -439,6 +445,7 @@ impl<L: Link> Driver<L> {
                 return ControlFlow::Continue(Some(Event::Pushes(self.notifier.take_mail())));
             }
             Action::ReadQueue { after, limit } => {
+                let limit = self.page_limit(limit);
                 let user = &self.device().user;
                 if let Some(framing) = self.session.page_framing()
                     && let Some(page) = self.context.reads.encoded_page(user, after, limit, framing)
@@ -483,6 +490,12 @@ impl<L: Link> Driver<L> {
     /// Flushes the outbox, with a timeout, and closes the link.
     async fn finish(mut self: Box<Self>, close_reason: CloseReason, linger: Duration) {
         let _ = self.step(Event::Disconnected);
+        if matches!(close_reason, Some((CloseCode::Overloaded, _)))
+            && self.session.unsent_bytes() > UNCLAIMED_BYTES
+        {
+            // Its memory is needed now, and the client would not read so far soon.
+            return;
+        }
         let Self { mut link, mut outbox, registration, running, .. } = *self;
         // Unregister first, so that a client that reconnects at once does not collide with its old session.
         drop((registration, running));

@@ -20,6 +20,11 @@ pub(super) struct EarlyFrames {
 }
 
 impl EarlyFrames {
+    /// The memory of the frames that wait.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Whether more may be read.
     pub(super) fn has_capacity(&self) -> bool {
         self.bytes < MAX_BYTES

@@ -40,6 +40,15 @@ pub(crate) use hold::Held;
 
 /// Unsent bytes past which nothing more is read for a connection.
 pub(crate) const MAX_QUEUED_BYTES: usize = 256 * 1024;
+/// Memory of waiting reads past which no request is read.
+const MAX_WAITING_BYTES: usize = 512 * 1024;
+/// Either limit while the node's memory for it is scarce.
+const SCARCE_BYTES: usize = 4 * 1024;
+/// A decoded request takes about this much, and this many times its frame.
+const REQUEST_BYTES: usize = 256;
+const DECODING_FACTOR: usize = 4;
+/// Capacity that an empty queue of reads retains.
+const RETAINED_READS: usize = 4;
 /// Reads of one connection that are under way at once; each may give a whole frame.
 pub(crate) const MAX_READS: usize = 2;
 
@@ -58,6 +67,9 @@ pub(crate) struct Session {
     queued_bytes: usize,
     /// Unsent bytes past which nothing more is read for this connection now.
     max_unsent: usize,
+    /// The memory of the reads that are not answered yet, and its limit now.
+    waiting_bytes: usize,
+    max_waiting: usize,
     /// The next attempt's ID.
     attempt: u64,
     /// Whether to close once nothing is in flight.
@@ -93,15 +105,23 @@ struct Open {
     acks: Acks,
     hold: Hold,
     /// Reads that wait for their turn.
-    reads: VecDeque<(u64, Request)>,
-    /// Reads under way.
+    reads: VecDeque<WaitingRead>,
+    /// Reads under way, and their memory.
     reading: usize,
+    reading_bytes: usize,
     /// Whether something is in the mailbox.
     mail: bool,
     /// The newest log index of this connection's own finished commands.
     seen: u64,
     /// The newest queue sequence that surely exists.
     known_tail: u64,
+}
+
+#[derive(Debug)]
+struct WaitingRead {
+    id: u64,
+    request: Request,
+    bytes: usize,
 }
 
 impl Session {
@@ -114,6 +134,8 @@ impl Session {
             queued_frames: 0,
             queued_bytes: 0,
             max_unsent: MAX_QUEUED_BYTES,
+            waiting_bytes: 0,
+            max_waiting: MAX_WAITING_BYTES,
             attempt: attempts,
             shutting_down: false,
             busy: false,
@@ -124,9 +146,20 @@ impl Session {
         }
     }
 
-    /// Sets the connection's limit of unsent bytes, capped at [`MAX_QUEUED_BYTES`].
-    pub(crate) fn set_max_unsent(&mut self, bytes: usize) {
-        self.max_unsent = bytes.min(MAX_QUEUED_BYTES);
+    /// Sets whether the node's memory for input and for output is scarce.
+    pub(crate) fn set_scarce(&mut self, input: bool, output: bool) {
+        self.max_waiting = if input { SCARCE_BYTES } else { MAX_WAITING_BYTES };
+        self.max_unsent = if output { SCARCE_BYTES } else { MAX_QUEUED_BYTES };
+    }
+
+    /// The memory of the reads that are not answered yet.
+    pub(crate) fn waiting_bytes(&self) -> usize {
+        self.waiting_bytes
+    }
+
+    /// The length of a response's frame.
+    pub(crate) fn encoded_len(&self, response: &Response) -> usize {
+        self.framing.write_frame(&Frame::Outcome(u64::MAX, Ok(response.clone()))).len()
     }
 
     /// Whether the next request may be read.
@@ -138,6 +171,7 @@ impl Session {
             && self.pauses == 0
             && self.in_flight + self.queued_frames < MAX_IN_FLIGHT
             && self.queued_bytes < self.max_unsent
+            && self.waiting_bytes < self.max_waiting
     }
 
     /// The frames and bytes queued for writing.
@@ -149,6 +183,11 @@ impl Session {
     /// Whether a client is connected.
     pub(crate) fn is_open(&self) -> bool {
         matches!(self.phase, Phase::Open(_))
+    }
+
+    /// Whether it waits for `connect`.
+    pub(crate) fn awaits_connect(&self) -> bool {
+        matches!(self.phase, Phase::Waiting)
     }
 
     /// Whether admission is in progress.
@@ -171,6 +210,10 @@ impl Session {
             Event::Committed { job, result } => self.committed(job, result, out),
             Event::Answered { id, operation, result } => {
                 if let Phase::Open(open) = &mut self.phase {
+                    // The average, since IDs need not be unique.
+                    let bytes = open.reading_bytes / open.reading;
+                    open.reading_bytes -= bytes;
+                    self.waiting_bytes -= bytes;
                     open.reading -= 1;
                 }
                 self.finish(id, operation, result, out);
@@ -240,13 +283,17 @@ impl Session {
         open.submit_acks(may_hold, out);
         while has_capacity && open.reading < MAX_READS {
             // A query that notifies others must not overtake an earlier request.
-            let is_due = |(_, request): &(u64, Request)| {
-                open.reading == 0 || request.kind().effect() != Effect::Relayed
+            let is_due = |read: &WaitingRead| {
+                open.reading == 0 || read.request.kind().effect() != Effect::Relayed
             };
             if !open.reads.front().is_some_and(is_due) {
                 break;
             }
-            let Some((id, request)) = open.reads.pop_front() else { break };
+            let Some(WaitingRead { id, request, bytes }) = open.reads.pop_front() else { break };
+            open.reading_bytes += bytes;
+            if open.reads.is_empty() {
+                open.reads.shrink_to(RETAINED_READS);
+            }
             open.reading += 1;
             out.push(Action::Read { id, request, seen: open.seen });
         }
@@ -266,7 +313,7 @@ impl Session {
 
     fn frame(&mut self, bytes: &[u8], clock: Clock<'_>, out: &mut Vec<Action>) {
         match self.framing.encoding().read_request(bytes) {
-            Ok(request) if self.is_open() => self.request(request, clock, out),
+            Ok(request) if self.is_open() => self.request(request, bytes.len(), clock, out),
             Ok(request) => self.first_request(request, out),
 
             // An undecodable request may have been `connect`.
@@ -309,6 +356,7 @@ impl Session {
             hold: Hold::default(),
             reads: VecDeque::new(),
             reading: 0,
+            reading_bytes: 0,
             mail: false,
             seen: connected.applied,
             known_tail: tail,
@@ -330,6 +378,7 @@ impl Session {
     fn request(
         &mut self,
         (id, mut request): (u64, Request),
+        frame_len: usize,
         clock: Clock<'_>,
         out: &mut Vec<Action>,
     ) {
@@ -361,7 +410,9 @@ impl Session {
             }
             request => {
                 self.in_flight += 1;
-                open.reads.push_back((id, request));
+                let bytes = REQUEST_BYTES + DECODING_FACTOR * frame_len;
+                self.waiting_bytes += bytes;
+                open.reads.push_back(WaitingRead { id, request, bytes });
             }
         }
     }

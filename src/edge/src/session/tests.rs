@@ -339,8 +339,10 @@ fn what_is_in_the_mailbox_waits_for_a_client_that_does_not_read() {
     let expected = r#"< push {"typing":{"conversation":"c","user":"bob"}}"#;
     let mut s = Script::connected(10, 0, 0);
     assert_eq!(s.step(Event::Mail), ["take mail"]);
-    assert_eq!(s.step(Event::Pushes(vec![Arc::new(typing)])), [expected]);
-    s.0.set_max_unsent(1);
+    let typing = Arc::new(typing);
+    assert_eq!(s.step(Event::Pushes(vec![typing.clone()])), [expected]);
+    s.0.set_scarce(false, true);
+    s.step(Event::Pushes(vec![typing; 100]));
     assert!(s.step(Event::Mail).is_empty());
     assert_eq!(s.written(), ["take mail"]);
     assert!(s.step(Event::Nothing).is_empty(), "the mailbox is drained once per notification");

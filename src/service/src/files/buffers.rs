@@ -12,9 +12,8 @@ use roost_storage::files::FileId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-/// Whole parts that wait in memory for their readers, and those that are read ahead.
+/// Maximum whole parts that wait in memory for their readers. Half as many more are read ahead.
 const BUFFERED_PARTS: usize = 64;
-const PARTS_AHEAD: usize = 32;
 /// A reader that takes nothing for so long may lose its buffer.
 const BUFFER_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Capacity of the cache of bucket files' first bytes, which saves reading them again on a seek.
@@ -22,6 +21,7 @@ const MAX_CACHED_PREFIXES: usize = 4_096;
 
 #[derive(Debug)]
 pub(super) struct Buffers {
+    max_parts: usize,
     prefetch_permits: Arc<Semaphore>,
     /// By transfer: the part's number, its bytes, and when they were last used.
     parts: Mutex<HashMap<u64, (u64, Bytes, Instant)>>,
@@ -37,19 +37,24 @@ pub(super) struct Buffer {
     id: u64,
 }
 
-impl Default for Buffers {
-    fn default() -> Self {
+impl Buffers {
+    pub(super) fn within(parts: usize) -> Self {
+        let max_parts = parts.min(BUFFERED_PARTS);
         Self {
-            prefetch_permits: Semaphore::new(PARTS_AHEAD).into(),
+            max_parts,
+            prefetch_permits: Semaphore::new(max_parts / 2).into(),
             parts: Mutex::default(),
             prefixes: Cache::new(MAX_CACHED_PREFIXES),
             next_id: AtomicU64::new(0),
             transfers: AtomicUsize::new(0),
         }
     }
-}
 
-impl Buffers {
+    /// The parts that wait for their readers.
+    pub(super) fn parts(&self) -> usize {
+        self.parts.lock().len()
+    }
+
     pub(super) fn open(self: &Arc<Self>) -> Buffer {
         self.transfers.fetch_add(1, Ordering::Relaxed);
         Buffer { all: self.clone(), id: self.next_id.fetch_add(1, Ordering::Relaxed) }
@@ -69,7 +74,7 @@ impl Buffer {
     /// Keeps a part for this transfer, if a buffer is free or idle.
     pub(super) fn keep(&self, number: u64, bytes: &Bytes) {
         let mut parts = self.all.parts.lock();
-        if parts.len() >= BUFFERED_PARTS && !parts.contains_key(&self.id) {
+        if parts.len() >= self.all.max_parts && !parts.contains_key(&self.id) {
             let oldest = parts.iter().map(|(id, (.., used))| (*used, *id)).min();
             let Some((_, idle)) = oldest.filter(|(used, _)| used.elapsed() >= BUFFER_IDLE_TIMEOUT)
             else {
@@ -109,7 +114,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_reader_takes_the_buffer_of_a_paused_one_but_not_of_an_active_one() {
-        let (buffers, part) = (Arc::new(Buffers::default()), Bytes::from("part"));
+        let (buffers, part) = (Arc::new(Buffers::within(BUFFERED_PARTS)), Bytes::from("part"));
         let all: Vec<_> = (0..=BUFFERED_PARTS).map(|_| buffers.open()).collect();
         all.iter().for_each(|buffer| buffer.keep(0, &part));
         assert_eq!(all[BUFFERED_PARTS].part(0), None);

@@ -10,10 +10,14 @@ use parking_lot::Mutex;
 use roost_protocol::Push;
 use roost_storage::model::UserId;
 
+use crate::memory::{Claim, Exhausted};
+
 /// Maximum pending pushes per session. Updates about watched users get two more slots per user.
 const MAX_WAITING: usize = 64;
 /// Pushes that a session takes at once.
 const DRAIN_BATCH: usize = 64;
+/// Memory for one watch, in all tables.
+pub(crate) const WATCH_BYTES: usize = 256;
 
 /// One session's pending pushes.
 #[derive(Debug, Default)]
@@ -28,6 +32,23 @@ struct Mail {
     watcher: Option<UserId>,
     /// How many profiles it watches.
     profiles: usize,
+    /// How many of its watches wait to be allowed.
+    withheld: usize,
+    /// The memory of all these watches.
+    memory: Option<Claim>,
+}
+
+impl Mail {
+    fn watches(&self) -> usize {
+        self.watched.len() + self.profiles + self.withheld
+    }
+
+    /// Returns the memory that its watches do not use.
+    fn fit_memory(&mut self) {
+        let bytes = self.watches() * WATCH_BYTES;
+        // Any growth was reserved, and an eviction ends the session by itself.
+        let _ = self.memory.as_mut().map(|memory| memory.resize(bytes));
+    }
 }
 
 /// The mailbox or its watch list is at capacity.
@@ -74,11 +95,30 @@ impl Mailbox {
         let more = !mail.waiting.is_empty();
         if !more {
             mail.waiting = VecDeque::new();
-            if mail.watched.is_empty() && mail.profiles == 0 {
+            if mail.watches() == 0 && mail.memory.is_none() {
                 *slot = None;
             }
         }
         (batch, more)
+    }
+
+    /// Claims memory for `count` more watches, until their number is next set.
+    pub(super) fn reserve_watches(
+        &self,
+        claim: impl FnOnce() -> Claim,
+        count: usize,
+    ) -> Result<(), Exhausted> {
+        let mut slot = self.0.lock();
+        let mail = slot.get_or_insert_default();
+        let bytes = (mail.watches() + count) * WATCH_BYTES;
+        mail.memory.get_or_insert_with(claim).resize(bytes)
+    }
+
+    /// How many of these users it does not watch.
+    pub(crate) fn count_unwatched(&self, users: &[UserId]) -> usize {
+        let slot = self.0.lock();
+        let is_watched = |user| slot.as_ref().is_some_and(|mail| mail.watched.contains(user));
+        users.iter().filter(|user| !is_watched(*user)).count()
     }
 
     /// Watches these distinct users, up to a total limit. Returns the newly watched ones.
@@ -96,16 +136,28 @@ impl Mailbox {
         let new = users.iter().filter(|user| !mail.watched.contains(*user));
         let new: Vec<UserId> = new.cloned().collect();
         if mail.watched.len() + new.len() > max {
+            mail.fit_memory();
             return Err(Full);
         }
         mail.watched.extend(new.iter().cloned());
+        mail.fit_memory();
         mail.watcher = Some(watcher.clone());
         Ok(new)
     }
 
     /// Reserves capacity for updates of `count` profiles.
     pub(crate) fn watch_profiles(&self, count: usize) {
-        self.0.lock().get_or_insert_default().profiles = count;
+        if let Some(mail) = &mut *self.0.lock() {
+            mail.profiles = count;
+            mail.fit_memory();
+        }
+    }
+
+    /// Records how many watches wait to be allowed.
+    pub(crate) fn set_withheld(&self, count: usize) {
+        if let Some(mail) = &mut *self.0.lock() {
+            mail.withheld = count;
+        }
     }
 
     /// The session's user, if it watches anybody.
@@ -130,7 +182,9 @@ impl Mailbox {
     pub(crate) fn unwatch(&self) -> HashSet<UserId> {
         let mut slot = self.0.lock();
         let Some(mail) = slot.as_mut() else { return HashSet::new() };
-        std::mem::take(&mut mail.watched)
+        let watched = std::mem::take(&mut mail.watched);
+        mail.fit_memory();
+        watched
     }
 }
 

@@ -1,35 +1,40 @@
 //! Wakes a session through flags that other tasks set and its own task consumes.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
-use roost_protocol::{CloseCode, Push};
+use roost_protocol::{CloseCode, ErrorBody, ErrorCode, Push};
+use roost_storage::model::UserId;
 
 use super::mailbox::Mailbox;
+use crate::errors::{OVERLOADED_RETRY_MS, error};
+use crate::memory::{Claim, Evict, Holder, Pool};
 
 /// The queue may have grown unnoticed.
-pub(crate) const POLL: u8 = 1;
+pub(crate) const POLL: u16 = 1;
 /// The device connected elsewhere.
-pub(crate) const REPLACED: u8 = 2;
+pub(crate) const REPLACED: u16 = 2;
 /// The node stops.
-pub(crate) const STOPPED: u8 = 4;
+pub(crate) const STOPPED: u16 = 4;
 /// The queue grew.
-pub(crate) const GREW: u8 = 8;
-const MAIL: u8 = 16;
-const SLOW: u8 = 32;
+pub(crate) const GREW: u16 = 8;
+const MAIL: u16 = 16;
+const SLOW: u16 = 32;
 /// The device was removed.
-pub(crate) const REMOVED: u8 = 64;
+pub(crate) const REMOVED: u16 = 64;
 /// A snapshot replaced the node's state, or a token key was withdrawn.
-pub(crate) const STATE_REPLACED: u8 = 128;
+pub(crate) const STATE_REPLACED: u16 = 128;
+/// The session's memory was given to another.
+const EVICTED: u16 = 256;
 
 /// A session's wake-up flags and mailbox.
 #[derive(Debug, Default)]
 pub struct Notifier {
     waker: AtomicWaker,
     tail: AtomicU64,
-    flags: AtomicU8,
+    flags: AtomicU16,
     /// Whether the queue grew by an unknown amount.
     longer: AtomicBool,
     /// Whether the session is queued for a wave, a batched wake-up of many sessions.
@@ -65,7 +70,35 @@ pub struct Marks {
     pub end: Option<CloseCode>,
 }
 
+impl Evict for Notifier {
+    fn evict(&self) {
+        self.set_flag(EVICTED);
+    }
+}
+
 impl Notifier {
+    /// An empty claim, whose eviction ends the session.
+    pub fn claim(self: &Arc<Self>, pool: &Arc<Pool>, holder: Holder) -> Claim {
+        pool.claim(holder, Some(Arc::<Self>::downgrade(self)))
+    }
+
+    /// Reserves memory for `count` more watches of its user.
+    ///
+    /// # Errors
+    /// `overloaded` if the pool has none for that user.
+    pub(crate) fn reserve_watches(
+        self: &Arc<Self>,
+        pool: &Arc<Pool>,
+        user: &UserId,
+        count: usize,
+    ) -> Result<(), ErrorBody> {
+        let claim = || self.claim(pool, Holder::Named(user.clone()));
+        self.mail.reserve_watches(claim, count).map_err(|_| {
+            let message = "this node has no memory for more watches of this user";
+            error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS)
+        })
+    }
+
     /// Disables wake-ups on queue growth, for a session without pushes.
     pub fn be_quiet(&self) {
         self.quiet.store(true, Ordering::Relaxed);
@@ -158,7 +191,7 @@ impl Notifier {
     }
 
     /// Sets flags, and wakes the session.
-    pub(crate) fn set_flag(&self, flag: u8) {
+    pub(crate) fn set_flag(&self, flag: u16) {
         // Only the first flag since the last poll needs a wake-up.
         if self.flags.fetch_or(flag, Ordering::Release) == 0 {
             self.waker.wake();
@@ -188,6 +221,8 @@ impl Notifier {
             Some(CloseCode::Replaced)
         } else if flags & REMOVED != 0 {
             Some(CloseCode::Unauthorized)
+        } else if flags & EVICTED != 0 {
+            Some(CloseCode::Overloaded)
         } else if flags & SLOW != 0 {
             Some(CloseCode::TooSlow)
         } else {

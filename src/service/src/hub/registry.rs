@@ -17,6 +17,7 @@ use roost_cluster::host::is_simulated;
 use roost_cluster::{
     ClaimTime, Gap, LiveEvent, NodeId, Observer, OnlineDevice, OnlineUser, TextRequest,
 };
+use roost_config::MemoryBudget;
 use roost_search::Index;
 use roost_storage::Fault;
 use roost_storage::command::Effect;
@@ -33,6 +34,7 @@ use super::follow::QueueSubscribers;
 use super::links::Watches;
 use super::notifier::{GREW, Notifier, POLL, REMOVED, REPLACED, STATE_REPLACED, STOPPED};
 use super::waves::{MIN_SIMULATED_WAVE, MIN_WAVE, Waves};
+use crate::memory::Memory;
 use crate::policies;
 use crate::presence::last_seen::PendingLastSeen;
 use crate::presence::{Presence, typing};
@@ -91,6 +93,7 @@ pub struct Hub {
     settings: watch::Sender<()>,
     search: Arc<Index>,
     quarantine: OnceLock<PathBuf>,
+    pub(crate) memory: Memory,
     pub(crate) presence: Presence,
     pub(crate) subscribers: Subscribers,
     pub(crate) pending_last_seen: PendingLastSeen,
@@ -101,9 +104,15 @@ pub struct Hub {
 }
 
 impl Hub {
-    /// An empty hub; hand a clone to the cluster as its observer.
+    /// An empty hub of a node without a memory budget.
     pub fn new() -> Arc<Self> {
-        let (users, arrivals, queue_subscribers, waves, presence, subscribers) = Default::default();
+        Self::within(MemoryBudget::default())
+    }
+
+    /// An empty hub; hand a clone to the cluster as its observer.
+    pub fn within(budget: MemoryBudget) -> Arc<Self> {
+        let (users, arrivals, queue_subscribers, waves, subscribers) = Default::default();
+        let memory = Memory::new(budget);
         let (stopped, settings) = (watch::Sender::new(None), watch::Sender::new(()));
         Arc::new(Self {
             users,
@@ -115,13 +124,14 @@ impl Hub {
             settings,
             search: Arc::default(),
             quarantine: OnceLock::new(),
-            presence,
+            presence: Presence::within(budget),
             subscribers,
             pending_last_seen: PendingLastSeen::default(),
-            live: Live::default(),
+            live: Live::within(&memory.streaming),
             profiles: ProfileWatches::default(),
             wechat_watches: Watches::default(),
             usage: Arc::default(),
+            memory,
         })
     }
 
@@ -306,7 +316,7 @@ impl Hub {
         self.flag_all(POLL | STATE_REPLACED);
     }
 
-    fn flag_all(&self, flag: u8) {
+    fn flag_all(&self, flag: u16) {
         for entry in self.users.lock().values().flatten() {
             entry.notifier.set_flag(flag);
         }

@@ -48,6 +48,7 @@ fn exposition() -> String {
     metrics.latency.round_trip.get_or_create(&peer).set(0.0);
     metrics.certificate.add_samples();
     metrics.outbound.add_samples();
+    metrics.memory.add_samples();
     metrics.jobs.set("", false, 0, Some(0.0));
     metrics.acknowledged.refresh(&Timings::default());
     metrics.synced.refresh(&Timings::default());

@@ -29,6 +29,10 @@ const READ_RATE_FACTOR: u64 = 10;
 const MIN_READ_RATE: u64 = 1_800;
 /// Number of tracked users above which idle ones are evicted.
 const EVICT_ABOVE_USERS: usize = 1_024;
+/// Memory for one user's limiters.
+const USER_BYTES: usize = 256;
+/// The size of a table that has no share of its own, since its limiters are idle again within seconds.
+const SMALL_TABLE_BYTES: usize = 1024 * 1024;
 
 /// What a rate counts. The first two are the `budget` column of the table of operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -182,10 +186,6 @@ impl RateLimiter {
     fn add(&mut self, rate: Rate, amount: u64, now: Instant) {
         self.0 = Some((self.full_at(rate, now) + rate.time_for(amount), rate.limit));
     }
-
-    fn is_idle(&self, now: Instant) -> bool {
-        self.0.is_none_or(|(full_at, _)| full_at <= now)
-    }
 }
 
 /// A user's or a connection's rate limiters.
@@ -193,6 +193,11 @@ impl RateLimiter {
 pub(crate) struct Allowances(Vec<(Allowance, RateLimiter)>);
 
 impl Allowances {
+    /// When all are full again.
+    fn idle_at(&self) -> Option<Instant> {
+        self.0.iter().filter_map(|(_, limiter)| Some(limiter.0?.0)).max()
+    }
+
     fn of(&mut self, allowance: Allowance) -> &mut RateLimiter {
         let index = self.0.iter().position(|(it, _)| *it == allowance).unwrap_or_else(|| {
             self.0.push((allowance, RateLimiter::default()));
@@ -203,10 +208,30 @@ impl Allowances {
 }
 
 /// The rate limiters of this node's users.
-#[derive(Debug, Default)]
-pub struct RateLimiters(Mutex<HashMap<UserId, Allowances>>);
+///
+/// A full table forgets the users who are closest to their whole allowances, so that the heaviest stay limited.
+#[derive(Debug)]
+pub struct RateLimiters {
+    users: Mutex<HashMap<UserId, Allowances>>,
+    max_users: usize,
+}
+
+impl Default for RateLimiters {
+    fn default() -> Self {
+        Self::within(SMALL_TABLE_BYTES)
+    }
+}
 
 impl RateLimiters {
+    pub(crate) fn within(bytes: usize) -> Self {
+        Self { users: Mutex::default(), max_users: bytes / USER_BYTES }
+    }
+
+    /// An estimate of its memory.
+    pub(crate) fn bytes(&self) -> usize {
+        self.users.lock().len() * USER_BYTES
+    }
+
     /// Takes all of these demands, or none.
     ///
     /// # Errors
@@ -286,7 +311,7 @@ impl RateLimiters {
 
     /// Returns the daily amounts of a request that has stored nothing.
     pub(crate) fn refund(&self, user: &UserId, limits: &UserLimits, demands: &[Demand]) {
-        let mut users = self.0.lock();
+        let mut users = self.users.lock();
         let Some(user) = users.get_mut(user) else { return };
         for demand in demands {
             if let Some((_, rate)) =
@@ -300,9 +325,13 @@ impl RateLimiters {
     }
 
     fn with<T>(&self, user: &UserId, now: Instant, change: impl FnOnce(&mut Allowances) -> T) -> T {
-        let mut users = self.0.lock();
-        if users.len() >= EVICT_ABOVE_USERS && users.len() == users.capacity() {
-            users.retain(|_, all| !all.0.iter().all(|(_, limiter)| limiter.is_idle(now)));
+        let mut users = self.users.lock();
+        if users.len() >= self.max_users {
+            let mut times: Vec<_> = users.values().map(Allowances::idle_at).collect();
+            let median = *times.select_nth_unstable(users.len() / 2).1;
+            users.retain(|_, all| all.idle_at() > median);
+        } else if users.len() >= EVICT_ABOVE_USERS && users.len() == users.capacity() {
+            users.retain(|_, all| all.idle_at() > Some(now));
             // Otherwise a table that stays nearly full would be scanned for each new user.
             let kept = users.len();
             users.reserve(kept);
@@ -420,6 +449,17 @@ mod tests {
             let user = UserId::new(format!("u{n}")).unwrap();
             assert_eq!(all.count(&user, &limits, Allowance::ReadMarks.times(1), now), None);
         }
-        assert!(all.0.lock().len() <= 4 * EVICT_ABOVE_USERS);
+        assert!(all.users.lock().len() <= 4 * EVICT_ABOVE_USERS);
+    }
+
+    #[test]
+    fn a_full_table_forgets_light_users_and_keeps_limiting_a_heavy_one() {
+        let (all, eve) = (RateLimiters::within(100 * USER_BYTES), "eve".parse().unwrap());
+        while all.take_fixed(&eve, Allowance::DeviceLinks).is_ok() {}
+        for n in 0..1_000 {
+            all.take_fixed(&format!("u{n}").parse().unwrap(), Allowance::DeviceLinks).unwrap();
+            assert!(all.bytes() <= 100 * USER_BYTES);
+        }
+        assert!(all.take_fixed(&eve, Allowance::DeviceLinks).is_err());
     }
 }

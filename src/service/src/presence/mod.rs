@@ -21,6 +21,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use roost_cluster::jobs::{self, Job};
 use roost_cluster::{MAX_USERS_PER_CALL, NodeId, OnlineUser};
+use roost_config::{MemoryBudget, Share};
 use roost_protocol as protocol;
 use roost_protocol::size::MAX_PAGE_BYTES;
 use roost_protocol::{
@@ -36,7 +37,7 @@ use self::watches::{LimitReached, MAX_USERS, Watches};
 use crate::convert::user_ids;
 use crate::devices::device_kind_out;
 use crate::errors::{OVERLOADED_RETRY_MS, error};
-use crate::hub::mailbox::Full;
+use crate::hub::mailbox::{Full, WATCH_BYTES};
 use crate::hub::notifier::Notifier;
 use crate::requests::query::{Query, Reader};
 use crate::settings::active;
@@ -71,6 +72,8 @@ pub(crate) struct Presence {
     refused: Notify,
     /// Whose watches the policy may no longer allow.
     pub(crate) rechecks: Rechecks,
+    /// The users to which one peer can subscribe. It learns of the others by polling.
+    max_subscriptions: usize,
 }
 
 #[derive(Debug, Default)]
@@ -96,14 +99,19 @@ struct Peer {
     silent: bool,
 }
 
-impl Default for Peer {
-    fn default() -> Self {
-        let subscriptions = RecentSet::new(SUBSCRIPTION_TTL, MAX_USERS);
+impl Peer {
+    fn new(max_subscriptions: usize) -> Self {
+        let subscriptions = RecentSet::new(SUBSCRIPTION_TTL, max_subscriptions);
         Self { subscriptions, moved: HashSet::new(), answered: None, silent: false }
     }
 }
 
 impl Presence {
+    pub(crate) fn within(budget: MemoryBudget) -> Self {
+        let max_subscriptions = MAX_USERS.min(budget.of(Share::Watches) / WATCH_BYTES / 4);
+        Self { max_subscriptions, ..Self::default() }
+    }
+
     /// Records that a device of this user connected or disconnected here.
     pub(crate) fn moved(&self, user: &UserId) {
         let mut state = self.state.lock();
@@ -125,7 +133,7 @@ impl Presence {
     pub(crate) fn asked(&self, peer: NodeId, users: &[UserId]) {
         let now = Instant::now();
         let mut state = self.state.lock();
-        let peer = state.peers.entry(peer).or_default();
+        let peer = state.peers.entry(peer).or_insert_with(|| Peer::new(self.max_subscriptions));
         for user in users {
             peer.subscriptions.put(user.clone(), now);
         }
@@ -164,7 +172,7 @@ impl Presence {
     /// Ends a peer's subscriptions until its next query.
     fn forget(&self, peer: NodeId) {
         if let Some(peer) = self.state.lock().peers.get_mut(&peer) {
-            let Peer { subscriptions, moved, .. } = Peer::default();
+            let Peer { subscriptions, moved, .. } = Peer::new(self.max_subscriptions);
             (peer.subscriptions, peer.moved) = (subscriptions, moved);
         }
     }
@@ -200,7 +208,8 @@ impl Presence {
     ) {
         let now = Instant::now();
         let mut state = self.state.lock();
-        let peer_state = state.peers.entry(peer).or_default();
+        let peer_state =
+            state.peers.entry(peer).or_insert_with(|| Peer::new(self.max_subscriptions));
         peer_state.silent = online.is_none();
         if online.is_some() {
             peer_state.answered = Some(now);
@@ -240,7 +249,7 @@ impl Query for QueryPresence {
             // No await from here on, so later changes are pushed after this response.
             let mut state = presence.state.lock();
             if state.hidden == hidden {
-                let answer = watch(&mut state, (user, notifier), &requested, &users);
+                let answer = watch(&mut state, &by, &requested, &users);
                 if !state.withheld.is_empty() {
                     presence.refused.notify_one();
                 }
@@ -257,7 +266,7 @@ impl Query for QueryPresence {
 /// Reads and watches the users that the caller may see; the others appear offline.
 fn watch(
     state: &mut State,
-    (watcher, notifier): (&UserId, &Arc<Notifier>),
+    by: &Reader<'_>,
     requested: &[UserId],
     users: &[UserId],
 ) -> Result<protocol::Presence, ErrorBody> {
@@ -268,16 +277,16 @@ fn watch(
         let message = "these users' online devices do not fit in one frame; request fewer users";
         return Err(error(ErrorCode::TooLarge, message));
     }
+    let Reader { service, user: watcher, notifier, .. } = by;
     if !notifier.is_quiet() {
+        let count = notifier.mail.count_unwatched(requested);
+        notifier.reserve_watches(&service.hub.memory.watches, watcher, count)?;
         // Earlier watches of those who are hidden by now end.
         for user in requested.iter().filter(|user| users.binary_search(user).is_err()) {
             if notifier.mail.unwatch_one(user) {
                 state.watches.hide(notifier, user);
             }
             state.withheld.add(notifier, watcher, user);
-        }
-        if !state.watches.has_capacity(users.len()) {
-            return Err(watch_limit_error());
         }
         let new = notifier.mail.watch(watcher, users, MAX_WATCHED).map_err(|Full| too_many())?;
         state.watches.watch(notifier, &new);

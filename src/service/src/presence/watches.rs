@@ -24,8 +24,6 @@ use crate::hub::notifier::Notifier;
 pub(crate) const OFFLINE_GRACE: Duration = Duration::from_secs(1);
 /// Maximum users that clients of one node may watch together.
 pub(crate) const MAX_USERS: usize = 256 * 1024;
-/// Maximum watches of one node: a client that watches a user is one.
-const MAX_WATCHES: usize = 2 * 1024 * 1024;
 /// Each user is polled once in this many rounds.
 const ROUNDS_PER_CYCLE: usize = 10;
 /// The maximum users per polling round.
@@ -42,7 +40,6 @@ pub(crate) struct LimitReached;
 #[derive(Debug, Default)]
 pub(crate) struct Watches {
     users: BTreeMap<UserId, Watched>,
-    watches: usize,
     /// A logical clock that orders queries and updates.
     clock: u64,
     /// Users with a disconnected device, and when its grace period ends.
@@ -209,14 +206,8 @@ impl Watches {
         online.collect()
     }
 
-    /// Whether there is space for this many more watches.
-    pub(crate) fn has_capacity(&self, watches: usize) -> bool {
-        self.watches + watches <= MAX_WATCHES
-    }
-
     /// Subscribes a session to these users. It must not watch any of them yet, and a query for them must be in flight.
     pub(crate) fn watch(&mut self, notifier: &Arc<Notifier>, users: &[UserId]) {
-        self.watches += users.len();
         for user in users {
             if let Some(watched) = self.users.get_mut(user) {
                 watched.watchers.push(Arc::clone(notifier));
@@ -245,7 +236,6 @@ impl Watches {
             let index = watched.watchers.iter().position(|watcher| Arc::ptr_eq(watcher, notifier));
             if let Some(index) = index {
                 watched.watchers.swap_remove(index);
-                self.watches -= 1;
                 self.remove_if_unused(user);
             }
         }
@@ -480,7 +470,7 @@ mod tests {
         watches.unwatch(&notifier, &users);
         assert!(watches.has(&users[0]), "a query is in flight");
         watches.done(&users);
-        assert_eq!((watches.users.len(), watches.watches), (1, 1));
+        assert_eq!((watches.users.len(), watches.watchers().len()), (1, 1));
         watches.unwatch(&notifier, &[user("bob")]);
         assert!(watches.is_empty());
     }

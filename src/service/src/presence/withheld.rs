@@ -46,11 +46,13 @@ impl Withheld {
         });
         if session.users.len() < MAX_PER_SESSION {
             session.users.insert(user.clone());
+            notifier.mail.set_withheld(session.users.len());
         }
     }
 
     pub(super) fn forget(&mut self, notifier: &Arc<Notifier>) {
         self.0.remove(&key(notifier));
+        notifier.mail.set_withheld(0);
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -61,6 +63,7 @@ impl Withheld {
     fn take(&mut self, notifier: &Arc<Notifier>, user: &UserId) -> bool {
         let Some(session) = self.0.get_mut(&key(notifier)) else { return false };
         let was_there = session.users.remove(user);
+        notifier.mail.set_withheld(session.users.len());
         if session.users.is_empty() {
             self.forget(notifier);
         }
@@ -111,7 +114,7 @@ async fn begin_allowed(service: &Service, session: Session) -> Result<(), ErrorB
     let Ok(_query) = ask(service, &asked).await else { return Ok(()) };
     let mut state = presence.state.lock();
     // Somebody may have blocked the watcher meanwhile.
-    if state.hidden == hidden && state.watches.has_capacity(users.len()) {
+    if state.hidden == hidden {
         users.retain(|user| state.withheld.take(&notifier, user));
         let new = notifier.mail.watch(&watcher, &users, MAX_WATCHED).unwrap_or_default();
         state.watches.reveal(&notifier, &new, Instant::now());

@@ -59,7 +59,7 @@ impl Query for QueryProfiles {
         if is_watching && users.is_empty() {
             watches.unwatch(&by.notifier);
         } else if is_watching {
-            watches.watch(&by.notifier, &by.user, &users)?;
+            watches.watch(&by, &users)?;
         }
         // Policies do not restrict a backend.
         let reader = by.device.is_some().then_some(by.user);

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,13 +18,12 @@ use tokio::time::timeout;
 
 use super::stored::decode_profile;
 use crate::Service;
-use crate::errors::{OVERLOADED_RETRY_MS, error};
+use crate::errors::error;
 use crate::hub::notifier::Notifier;
 use crate::policies::{may_read_profile, stored_in};
 use crate::presence::MAX_WATCHED;
+use crate::requests::query::Reader;
 
-/// Maximum watches of all of a node's sessions.
-const MAX_WATCHES: usize = 2_000_000;
 /// Profiles that are read at a time.
 const BATCH_SIZE: usize = 256;
 /// The delay between batches, which coalesces frequent profile changes.
@@ -34,6 +34,14 @@ const RECHECK_DELAY: Duration = Duration::from_secs(1);
 /// A watched user, and a watcher's ID.
 type Watch = (UserId, u64);
 
+/// A session that watches profiles.
+#[derive(Debug)]
+struct Watcher {
+    id: u64,
+    user: UserId,
+    notifier: Arc<Notifier>,
+}
+
 /// Who watches whose profile.
 #[derive(Debug, Default)]
 pub(crate) struct ProfileWatches {
@@ -43,32 +51,33 @@ pub(crate) struct ProfileWatches {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Each user's watchers with their users, by watcher ID.
-    watchers: HashMap<UserId, BTreeMap<u64, (UserId, Arc<Notifier>)>>,
-    /// Each watcher's ID and watched users, by its notifier's address.
-    sessions: HashMap<usize, (u64, BTreeSet<UserId>)>,
+    watches: BTreeMap<Watch, Arc<Watcher>>,
+    /// Each watcher and its watched users, by its notifier's address.
+    sessions: HashMap<usize, (Arc<Watcher>, BTreeSet<UserId>)>,
     last_id: u64,
-    watches: usize,
     changed: BTreeSet<UserId>,
     /// The watches whose profile was withheld.
     hidden: BTreeSet<Watch>,
+}
+
+fn watches_of(user: &UserId) -> RangeInclusive<Watch> {
+    (user.clone(), 0)..=(user.clone(), u64::MAX)
 }
 
 impl ProfileWatches {
     /// Adds these users to a session's watches.
     ///
     /// # Errors
-    /// `too_large` if it would watch too many, `overloaded` if all sessions would. Then nothing is added.
-    pub(crate) fn watch(
-        &self,
-        notifier: &Arc<Notifier>,
-        reader: &UserId,
-        users: &[UserId],
-    ) -> Result<(), ErrorBody> {
-        let State { watchers, sessions, last_id, watches, .. } = &mut *self.state.lock();
-        *last_id += 1;
-        let (watcher_id, own) =
-            sessions.entry(Arc::as_ptr(notifier).addr()).or_insert((*last_id, BTreeSet::new()));
+    /// `too_large` if it would watch too many, `overloaded` if there is no memory for that. Then nothing is added.
+    pub(crate) fn watch(&self, by: &Reader<'_>, users: &[UserId]) -> Result<(), ErrorBody> {
+        let Reader { service, user: reader, notifier, .. } = by;
+        let State { watches, sessions, last_id, .. } = &mut *self.state.lock();
+        let (watcher, own) = sessions.entry(Arc::as_ptr(notifier).addr()).or_insert_with(|| {
+            *last_id += 1;
+            let watcher =
+                Watcher { id: *last_id, user: reader.clone(), notifier: notifier.clone() };
+            (Arc::new(watcher), BTreeSet::new())
+        });
         let new: BTreeSet<&UserId> = users.iter().filter(|user| !own.contains(*user)).collect();
         if own.len() + new.len() > MAX_WATCHED {
             let message = format!(
@@ -76,17 +85,10 @@ impl ProfileWatches {
             );
             return Err(error(ErrorCode::TooLarge, message));
         }
-        if *watches + new.len() > MAX_WATCHES {
-            let message = "too many profiles are being watched on this node";
-            return Err(error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS));
-        }
-        *watches += new.len();
+        notifier.reserve_watches(&service.hub.memory.watches, reader, new.len())?;
         for user in new {
             own.insert(user.clone());
-            watchers
-                .entry(user.clone())
-                .or_default()
-                .insert(*watcher_id, (reader.clone(), Arc::clone(notifier)));
+            watches.insert((user.clone(), watcher.id), Arc::clone(watcher));
         }
         notifier.mail.watch_profiles(own.len());
         Ok(())
@@ -95,19 +97,12 @@ impl ProfileWatches {
     /// Ends all watches of a session.
     pub(crate) fn unwatch(&self, notifier: &Arc<Notifier>) {
         let mut state = self.state.lock();
-        let Some((watcher_id, users)) = state.sessions.remove(&Arc::as_ptr(notifier).addr()) else {
+        let Some((watcher, users)) = state.sessions.remove(&Arc::as_ptr(notifier).addr()) else {
             return;
         };
-        state.watches -= users.len();
-        for user in &users {
-            state.hidden.remove(&(user.clone(), watcher_id));
-            if state
-                .watchers
-                .get_mut(user)
-                .is_some_and(|all| all.remove(&watcher_id).is_some() && all.is_empty())
-            {
-                state.watchers.remove(user);
-            }
+        for watch in users.into_iter().map(|user| (user, watcher.id)) {
+            state.hidden.remove(&watch);
+            state.watches.remove(&watch);
         }
         notifier.mail.watch_profiles(0);
     }
@@ -115,9 +110,9 @@ impl ProfileWatches {
     /// Records that these watched profiles were withheld from a session.
     pub(crate) fn hide(&self, notifier: &Arc<Notifier>, users: Vec<UserId>) {
         let State { sessions, hidden, .. } = &mut *self.state.lock();
-        let Some((watcher_id, own)) = sessions.get(&Arc::as_ptr(notifier).addr()) else { return };
+        let Some((watcher, own)) = sessions.get(&Arc::as_ptr(notifier).addr()) else { return };
         for user in users.into_iter().filter(|user| own.contains(user)) {
-            hidden.insert((user, *watcher_id));
+            hidden.insert((user, watcher.id));
             self.work.notify_one();
         }
     }
@@ -125,7 +120,7 @@ impl ProfileWatches {
     /// A user's profile may have changed.
     pub(crate) fn changed(&self, user: &UserId) {
         let mut state = self.state.lock();
-        if state.watchers.contains_key(user) {
+        if state.watches.range(watches_of(user)).next().is_some() {
             state.changed.insert(user.clone());
             self.work.notify_one();
         }
@@ -133,8 +128,8 @@ impl ProfileWatches {
 
     /// Marks all watched profiles as possibly changed.
     pub(crate) fn all_changed(&self) {
-        let State { watchers, changed, .. } = &mut *self.state.lock();
-        changed.extend(watchers.keys().cloned());
+        let State { watches, changed, .. } = &mut *self.state.lock();
+        changed.extend(watches.keys().map(|(user, _)| user.clone()));
         self.work.notify_one();
     }
 }
@@ -146,10 +141,9 @@ pub(crate) async fn run(service: &Service) {
     loop {
         let mut due: Vec<Watch> = Vec::new();
         let is_idle = {
-            let State { watchers, changed, hidden, .. } = &mut *watches.state.lock();
+            let State { watches: all, changed, hidden, .. } = &mut *watches.state.lock();
             for user in std::iter::from_fn(|| changed.pop_first()).take(BATCH_SIZE) {
-                let ids = watchers.get(&user).into_iter().flat_map(BTreeMap::keys);
-                due.extend(ids.map(|id| (user.clone(), *id)));
+                due.extend(all.range(watches_of(&user)).map(|(watch, _)| watch.clone()));
             }
             let is_idle = due.is_empty() && changed.is_empty();
             let from = rechecked_to.take().map_or(Unbounded, Excluded);
@@ -178,10 +172,10 @@ pub(crate) async fn run(service: &Service) {
 /// Pushes each watch's profile, or records that it is hidden.
 async fn push(service: &Service, batch: &[Watch]) -> Result<(), ErrorBody> {
     let state = &service.hub.profiles.state;
-    let watcher = |state: &State, (user, id): &Watch| state.watchers.get(user)?.get(id).cloned();
     let readers: Vec<(Watch, UserId)> = {
         let state = state.lock();
-        batch.iter().filter_map(|watch| Some((watch.clone(), watcher(&state, watch)?.0))).collect()
+        let known = batch.iter().filter_map(|watch| state.watches.get_key_value(watch));
+        known.map(|(watch, watcher)| (watch.clone(), watcher.user.clone())).collect()
     };
     let found = service.reads.view(move |view| {
         let mut pushes: HashMap<UserId, Arc<Push>> = HashMap::new();
@@ -205,14 +199,14 @@ async fn push(service: &Service, batch: &[Watch]) -> Result<(), ErrorBody> {
     });
     for (push, watch) in found.await? {
         let mut state = state.lock();
-        let Some((_, notifier)) = watcher(&state, &watch) else { continue };
+        let Some(watcher) = state.watches.get(&watch).cloned() else { continue };
         let Some(push) = push else {
             state.hidden.insert(watch);
             continue;
         };
         state.hidden.remove(&watch);
         drop(state);
-        notifier.put(&push);
+        watcher.notifier.put(&push);
     }
     Ok(())
 }

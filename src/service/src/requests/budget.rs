@@ -1,7 +1,7 @@
 //! Admission control for commands: fixed bounds on their number and bytes.
 //!
 //! From half of either, heavy senders [wait](super::shares). Waiting leaves each user one command in flight, so commands
-//! are rejected only when the users alone exceed a bound.
+//! are rejected only when the users alone exceed a bound. A user's many connections cannot take all of the bytes.
 //!
 //! Acknowledgements are counted separately. A connection has at most one in flight, and a
 //! message to many readers causes a burst, which must neither be rejected nor displace sends.
@@ -21,6 +21,7 @@ use tokio::time::Instant;
 
 use super::shares::{self, Shares};
 use crate::EdgeOptions;
+use crate::memory::{Claim, Holder, Pool};
 
 /// Fewer commands never count as congestion.
 const MIN_CONGESTED_COMMANDS: usize = 128;
@@ -30,6 +31,8 @@ const USER_REFERENCES: usize = MAX_FAN_OUT;
 const MAX_REFERENCES: usize = 10 * MAX_FAN_OUT;
 /// Memory overhead per command.
 const COMMAND_BYTES: usize = 256;
+/// Smaller commands are not counted by user.
+const LARGE_COMMAND_BYTES: usize = 8 * 1024;
 
 /// Limits a node's commands in flight.
 #[derive(Debug)]
@@ -37,6 +40,8 @@ pub struct Budget {
     max_commands: usize,
     max_bytes: usize,
     state: Mutex<State>,
+    /// The bytes of large commands, by user.
+    large: Arc<Pool>,
     pub shares: Arc<Shares>,
 }
 
@@ -63,13 +68,16 @@ pub(crate) struct Permit {
     pub(super) is_deferred: bool,
     /// Its user, and its estimated queue references.
     references: Option<(UserId, usize)>,
+    _large: Option<Box<Claim>>,
 }
 
 impl Budget {
     pub(crate) fn new(options: &EdgeOptions, timing: Timing) -> Arc<Self> {
         let (max_commands, max_bytes) = (options.max_commands, options.max_command_bytes);
         let shares = Shares::new(max_bytes, timing.scale(shares::MAX_LATENCY));
-        Arc::new(Self { max_commands, max_bytes, state: Mutex::default(), shares })
+        // A user may hold three quarters, so that it waits for its share long before it is refused.
+        let large = Pool::new(max_bytes / 2 * 3);
+        Arc::new(Self { max_commands, max_bytes, state: Mutex::default(), large, shares })
     }
 
     /// Reserves capacity for a user's command with its estimated queue references.
@@ -84,6 +92,11 @@ impl Budget {
         now: Instant,
     ) -> Result<Permit, SubmitError> {
         let bytes = COMMAND_BYTES + command.encoded_len();
+        let mut large = None;
+        if bytes > LARGE_COMMAND_BYTES {
+            let claim = large.insert(Box::new(self.large.claim(Holder::Named(user.clone()), None)));
+            claim.resize(bytes).map_err(|_| SubmitError::Overloaded)?;
+        }
         let mut state = self.state.lock();
         let is_ack = matches!(command, Command::Acknowledge { .. });
         if *state.count(is_ack) >= self.max_commands || state.bytes + bytes > self.max_bytes {
@@ -113,7 +126,13 @@ impl Budget {
             is_ack,
             is_deferred: false,
             references,
+            _large: large,
         })
+    }
+
+    /// The bytes of the commands in flight.
+    pub(crate) fn bytes(&self) -> usize {
+        self.state.lock().bytes
     }
 
     fn update_congestion(&self, state: &mut State) {
@@ -229,6 +248,15 @@ mod tests {
             assert_eq!(fill(&budget, body, now).len(), slots);
         }
         assert_eq!(fill(&budget, 0, now).len(), MAX_COMMANDS);
+    }
+
+    #[test]
+    fn one_users_large_commands_leave_a_quarter_to_others() {
+        let (budget, now) = (new(), Instant::now());
+        let take = |name| budget.take(&user(name), &send(65_536), 0, now).ok();
+        let _held: Vec<_> = std::iter::from_fn(|| take("eve")).collect();
+        assert!((MAX_BYTES / 2..=MAX_BYTES / 4 * 3).contains(&budget.bytes()));
+        assert!(take("ann").is_some());
     }
 
     #[test]

@@ -73,7 +73,7 @@ pub enum Sender {
 
 impl Sender {
     /// How many it may have in flight, unless it writes.
-    fn fixed_share(&self) -> Option<usize> {
+    pub(crate) fn fixed_share(&self) -> Option<usize> {
         Some(match self {
             Self::Reads(Requester::User(_) | Requester::Export) => READS_PER_USER,
             Self::Reads(Requester::Backend(_)) => READS_PER_BACKEND,

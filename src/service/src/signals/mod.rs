@@ -31,6 +31,7 @@ use crate::convert::{conversation_id, user_id};
 use crate::errors::{error, field, submit_error};
 use crate::hub::registry::Hub;
 use crate::limits::MAX_SIGNAL_MEMBERS;
+use crate::memory::Pool;
 use crate::policies::rates::Allowance;
 use crate::requests::query::{Query, Reader};
 
@@ -38,7 +39,7 @@ use crate::requests::query::{Query, Reader};
 const CLOCK_LAG_MS: u64 = 2_000;
 
 /// This node's state for signals and streaming messages.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Live {
     relay: Relay,
     texts: Mutex<Texts>,
@@ -46,6 +47,13 @@ pub(crate) struct Live {
     clock_ms: AtomicU64,
     /// The newest term that this node has noticed, and the cluster's time when it did.
     term: Mutex<Option<(u64, u64)>>,
+}
+
+impl Live {
+    pub(crate) fn within(pool: &Arc<Pool>) -> Self {
+        let texts = Texts::within(pool).into();
+        Self { relay: Relay::default(), texts, clock_ms: 0.into(), term: None.into() }
+    }
 }
 
 fn refused(why: Rejection) -> ErrorBody {

@@ -2,14 +2,15 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use roost_protocol::limits::{MAX_BODY_BYTES, STREAMING_SILENCE_MS};
 use roost_storage::messages::Message;
-use roost_storage::model::{ConversationId, UserId};
+use roost_storage::model::ConversationId;
 use tokio::time::Instant;
 
-use crate::limits::{STREAMING_BYTES, STREAMING_BYTES_PER_USER};
+use crate::memory::{Claim, Holder, Pool};
 
 /// Memory overhead per text.
 const OVERHEAD_BYTES: usize = 512;
@@ -39,7 +40,7 @@ pub(super) fn offset_in(message: &Message, at: u64) -> Option<u64> {
 
 #[derive(Debug)]
 struct Text {
-    sender: UserId,
+    memory: Claim,
     /// The run that it belongs to.
     restarted_at_ms: Option<u64>,
     text: String,
@@ -52,11 +53,10 @@ struct Text {
 }
 
 /// The texts of all streaming messages.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Texts {
     texts: BTreeMap<Key, Text>,
-    bytes: usize,
-    bytes_by_sender: BTreeMap<UserId, usize>,
+    pool: Arc<Pool>,
 }
 
 /// The part of a piece at `offset` that goes beyond a text of `length` bytes. Empty if there is a gap between them.
@@ -66,6 +66,10 @@ pub(super) fn new_suffix(length: usize, (offset, chunk): (u64, &str)) -> &str {
 }
 
 impl Texts {
+    pub(super) fn within(pool: &Arc<Pool>) -> Self {
+        Self { texts: BTreeMap::new(), pool: Arc::clone(pool) }
+    }
+
     /// Adds what is new in a piece to a message's text, which begins with its body; returns the text's length. A piece that
     /// contradicts the text adds nothing: together they would form a text that the filter has not seen.
     pub(super) fn append(
@@ -79,9 +83,10 @@ impl Texts {
         let new = new_suffix(entry.text.len(), chunk);
         let new =
             if entry.text.ends_with(&chunk.1[..chunk.1.len() - new.len()]) { new } else { "" };
-        let sender = entry.sender.clone();
-        self.reserve(&sender, new.len())?;
-        let entry = self.get_or_create(conversation, message)?;
+        entry
+            .memory
+            .resize(OVERHEAD_BYTES + entry.text.len() + new.len())
+            .map_err(|_| LimitReached)?;
         entry.text.push_str(new);
         Ok(entry.text.len() as u64)
     }
@@ -101,12 +106,13 @@ impl Texts {
         }
         if !self.texts.contains_key(&key) {
             let text = String::from_utf8_lossy(&message.body).into_owned();
-            self.reserve(&message.sender, OVERHEAD_BYTES + text.len())?;
-            let (sender, delivered) = (message.sender.clone(), text.len());
+            let mut memory = self.pool.claim(Holder::Named(message.sender.clone()), None);
+            memory.resize(OVERHEAD_BYTES + text.len()).map_err(|_| LimitReached)?;
+            let delivered = text.len();
             self.texts.insert(
                 key.clone(),
                 Text {
-                    sender,
+                    memory,
                     restarted_at_ms,
                     text,
                     delivered,
@@ -137,16 +143,6 @@ impl Texts {
     /// The entry of the message's present run.
     fn current(&self, key: &Key, message: &Message) -> Option<&Text> {
         self.texts.get(key).filter(|entry| entry.restarted_at_ms == message.restarted_at_ms())
-    }
-
-    fn reserve(&mut self, sender: &UserId, bytes: usize) -> Result<(), LimitReached> {
-        let sender_bytes = self.bytes_by_sender.get(sender).copied().unwrap_or(0) + bytes;
-        if sender_bytes > STREAMING_BYTES_PER_USER || self.bytes + bytes > STREAMING_BYTES {
-            return Err(LimitReached);
-        }
-        self.bytes += bytes;
-        self.bytes_by_sender.insert(sender.clone(), sender_bytes);
-        Ok(())
     }
 
     /// A message's text, if a piece of its present run has come.
@@ -187,15 +183,7 @@ impl Texts {
     }
 
     pub(super) fn remove(&mut self, key: &Key) {
-        let Some(Text { sender, text, .. }) = self.texts.remove(key) else { return };
-        let bytes = OVERHEAD_BYTES + text.len();
-        self.bytes -= bytes;
-        match self.bytes_by_sender.remove(&sender) {
-            Some(sender_bytes) if sender_bytes > bytes => {
-                self.bytes_by_sender.insert(sender, sender_bytes - bytes);
-            }
-            _ => {}
-        }
+        self.texts.remove(key);
     }
 }
 
@@ -219,7 +207,7 @@ mod tests {
 
     #[test]
     fn a_repeated_piece_is_added_once_and_one_after_a_gap_not_at_all() {
-        let (mut texts, key) = (Texts::default(), ("g".parse().unwrap(), 1));
+        let (mut texts, key) = (Texts::within(&Pool::new(1 << 20)), ("g".parse().unwrap(), 1));
         let chunks = [(2, "好"), (2, "好!"), (0, "a "), (9, "late"), (5, "é"), (u64::MAX, "x")];
         let lengths = chunks.map(|chunk| texts.append(&key.0, &message("bot", 1, "a "), chunk));
         assert_eq!(lengths, [5, 6, 6, 6, 6, 6].map(Ok));
@@ -231,7 +219,7 @@ mod tests {
 
     #[test]
     fn the_runs_of_a_message_do_not_mix() {
-        let (mut texts, key) = (Texts::default(), ("g".parse().unwrap(), 1));
+        let (mut texts, key) = (Texts::within(&Pool::new(1 << 20)), ("g".parse().unwrap(), 1));
         let first = message("bot", 1, "");
         let mut second = first.clone();
         let more = second.more.get_or_insert_default();
@@ -251,7 +239,7 @@ mod tests {
 
     #[test]
     fn a_piece_that_contradicts_the_text_adds_nothing() {
-        let (mut texts, id) = (Texts::default(), "g".parse().unwrap());
+        let (mut texts, id) = (Texts::within(&Pool::new(1 << 20)), "g".parse().unwrap());
         let chunks = [(0, "bad"), (0, "xxxword"), (1, "adge")];
         assert_eq!(
             chunks.map(|chunk| texts.append(&id, &message("bot", 1, ""), chunk)),
@@ -261,7 +249,7 @@ mod tests {
 
     #[test]
     fn one_sender_cannot_take_all_memory_and_ended_texts_free_theirs() {
-        let (mut texts, id) = (Texts::default(), "g".parse().unwrap());
+        let (mut texts, id) = (Texts::within(&Pool::new(1 << 20)), "g".parse().unwrap());
         let chunk = "x".repeat(64 * 1024 - OVERHEAD_BYTES);
         let mut fill = |sender: &str, first: u64| {
             let fits =
@@ -269,8 +257,8 @@ mod tests {
             (first..).take_while(fits).count() * 64 * 1024
         };
         let taken = [1, 2, 3, 4, 5].map(|n| fill(&format!("bot{n}"), n * 10_000));
-        assert_eq!((taken[0], taken.iter().sum()), (STREAMING_BYTES_PER_USER, STREAMING_BYTES));
+        assert_eq!((taken[0], taken.iter().sum()), (1 << 19, 1 << 20));
         texts.keys().iter().for_each(|key| texts.remove(key));
-        assert_eq!((texts.bytes, texts.bytes_by_sender.len()), (0, 0));
+        assert_eq!(texts.pool.used(), 0);
     }
 }
