@@ -185,7 +185,10 @@ class Device:
 
 
 def frame(kind: int, payload: bytes) -> bytes:
-    """A frame of less than 64 KiB. Its mask is zero, which leaves the payload as it is."""
+    """A client's frame. Its mask is zero, which leaves the payload as it is."""
     size = len(payload)
-    length = bytes([0x80 | size]) if size < 126 else b"\xfe" + size.to_bytes(2, "big")
+    if size < 126:
+        length = bytes([0x80 | size])
+    else:
+        length = b"\xfe" + size.to_bytes(2, "big") if size < 1 << 16 else b"\xff" + size.to_bytes(8, "big")
     return bytes([kind]) + length + bytes(4) + payload

@@ -1,0 +1,1 @@
+"""The check that no flood stops a small node."""
