@@ -27,6 +27,8 @@ const YIELDS: usize = 4;
 const FULL_BATCHES: usize = 4;
 /// Members that one batch adds. Their records are in memory at once, and are far larger than their references.
 const MAX_JOINING: usize = 4_000;
+/// Adding a member is about as much work as this many references.
+const REFERENCES_PER_ADDITION: usize = 25;
 
 /// The quantities that limit a batch, which becomes one log entry.
 #[derive(Debug, Clone, Copy, Default)]
@@ -60,13 +62,14 @@ impl Size {
             Reach::Answers(answers) => answers.len(),
             Reach::FullAnswers(answers) => answers.len(),
         };
+        // With little memory, batches are smaller.
         let weight = replica.store().reference_weight();
         Self {
             commands: 1,
             bytes: command.encoded_len(),
             references: weight * fan_out(replica, command),
-            joining,
-            per_member: weight * per_member,
+            joining: weight * joining,
+            per_member,
             ..Self::default()
         }
     }
@@ -122,7 +125,13 @@ pub(crate) fn fan_out(replica: &Replica, command: &Command) -> usize {
 /// How many references count against a user's quota while a command is in flight. A send's do not: a burst of sends
 /// waits for its entries instead of being refused.
 pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
-    if command.sending().is_some() { 0 } else { fan_out(replica, command) }
+    match command.unguarded() {
+        _ if command.sending().is_some() => 0,
+        Command::AddMembers { members, .. } => {
+            fan_out(replica, command).max(REFERENCES_PER_ADDITION * members.len())
+        }
+        _ => fan_out(replica, command),
+    }
 }
 
 /// A batch in flight.
