@@ -9,7 +9,7 @@ pub const MAX_ENGINE_BATCH_KEYS: usize = 32;
 /// Bytes of keys and values at which an engine's write batch is closed.
 pub const TARGET_ENGINE_BATCH_BYTES: usize = 1024 * 1024;
 /// Memory that an engine may use for its block cache, in bytes.
-pub const ENGINE_CACHE_BYTES: usize = 64 * 1024 * 1024;
+pub const ENGINE_CACHE_BYTES: usize = 40 * 1024 * 1024;
 /// Longest part of a file, in bytes.
 pub const MAX_PART_BYTES: u32 = 1024 * 1024;
 

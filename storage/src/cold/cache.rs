@@ -74,9 +74,23 @@ pub(super) fn admit(read: impl FnOnce() -> Read) -> Result<(), Fault> {
 
 #[derive(Debug)]
 pub(super) struct ReadCache {
+    bytes: usize,
+    /// Replaced to free their memory, which clearing them would keep.
+    tables: RwLock<Tables>,
+    epoch: RwLock<Epoch>,
+}
+
+#[derive(Debug)]
+struct Tables {
     values: Cache<Vec<u8>, Option<Bytes>, Size, ahash::RandomState>,
     ranges: Cache<Range, Arc<[Pair]>, Size, ahash::RandomState>,
-    epoch: RwLock<Epoch>,
+}
+
+impl Tables {
+    fn with_capacity(bytes: usize) -> Self {
+        // An entry must fit in its shard, and a range can hold all members of a conversation.
+        Self { values: cache(bytes / 4 * 3, 8), ranges: cache(bytes / 4, 1) }
+    }
 }
 
 /// A time in which the engine does not change. What was read in one is not cached in a later one.
@@ -98,9 +112,7 @@ impl ChangedKeys {
 
 impl ReadCache {
     pub(super) fn with_capacity(bytes: usize) -> Self {
-        // An entry must fit in its shard, and a range can hold all members of a conversation.
-        let (values, ranges) = (cache(bytes / 4 * 3, 8), cache(bytes / 4, 1));
-        Self { values, ranges, epoch: RwLock::default() }
+        Self { bytes, tables: RwLock::new(Tables::with_capacity(bytes)), epoch: RwLock::default() }
     }
 
     pub(super) fn epoch(&self) -> Epoch {
@@ -109,44 +121,45 @@ impl ReadCache {
 
     /// The outer `None` means that the key is not cached.
     pub(super) fn value(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        self.values.get(key)
+        self.tables.read().values.get(key)
     }
 
     pub(super) fn range(&self, range: &Range) -> Option<Arc<[Pair]>> {
-        self.ranges.get(range)
+        self.tables.read().ranges.get(range)
     }
 
     pub(super) fn add_value(&self, read_in: Epoch, key: &[u8], value: Option<Bytes>) {
         let epoch = self.epoch.read();
         if *epoch == read_in {
-            self.values.insert(key.to_vec(), value);
+            self.tables.read().values.insert(key.to_vec(), value);
         }
     }
 
     pub(super) fn add_range(&self, read_in: Epoch, range: Range, pairs: Vec<Pair>) {
         let epoch = self.epoch.read();
         if *epoch == read_in && !epoch.is_changing {
-            self.ranges.insert(range, pairs.into());
+            self.tables.read().ranges.insert(range, pairs.into());
         }
     }
 
     /// Call before readers can see a change of the engine.
     pub(super) fn begin_change(&self) {
         self.next_epoch(true);
-        self.ranges.clear();
+        self.tables.read().ranges.clear();
     }
 
     /// Call once the engine has the change. Without `keys`, all have changed.
     pub(super) fn end_change(&self, keys: Option<ChangedKeys>) {
         self.next_epoch(false);
-        let Some(ChangedKeys(mut hashes)) = keys else { return self.values.clear() };
+        let Some(ChangedKeys(mut hashes)) = keys else { return self.tables.read().values.clear() };
         hashes.sort_unstable();
-        self.values.retain(|key, _| hashes.binary_search(&xxh3_64(key)).is_err());
+        self.tables.read().values.retain(|key, _| hashes.binary_search(&xxh3_64(key)).is_err());
     }
 
     pub(super) fn clear(&self) {
-        self.values.clear();
-        self.ranges.clear();
+        let empty = Tables::with_capacity(self.bytes);
+        // Freed after the lock is released.
+        let _old = std::mem::replace(&mut *self.tables.write(), empty);
     }
 
     fn next_epoch(&self, is_changing: bool) {
