@@ -145,8 +145,8 @@ class Floods:
             if time.monotonic() % 1 > 0.1:
                 return False
             ann.call("history", {"conversation": chat})
-            space = self.node.status().get("disk_space")
-            return bool(space and space["used"] >= space["max"])
+            space = self.node.status().get("room")
+            return bool(space and space["used"] >= space["most"])
 
         chat = next(api.conversations("ann"))
         timeout = after(300)
