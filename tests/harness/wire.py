@@ -190,5 +190,9 @@ def frame(kind: int, payload: bytes) -> bytes:
     if size < 126:
         length = bytes([0x80 | size])
     else:
-        length = b"\xfe" + size.to_bytes(2, "big") if size < 1 << 16 else b"\xff" + size.to_bytes(8, "big")
+        length = (
+            b"\xfe" + size.to_bytes(2, "big")
+            if size < 1 << 16
+            else b"\xff" + size.to_bytes(8, "big")
+        )
     return bytes([kind]) + length + bytes(4) + payload
