@@ -342,7 +342,7 @@ pub(crate) const OWNED: [Owned; 8] = [
     Owned { name: "tantivy", manifests: &["roost-search"], files: &["search/src/"] },
     Owned { name: "openraft", manifests: &["roost-raft"], files: &["raft/"] },
     Owned { name: "openraft-rt-tokio", manifests: &["roost-raft"], files: &["raft/"] },
-    Owned { name: "sled", manifests: BASE, files: &["storage/base/src/engine/sled.rs"] },
+    Owned { name: "sled", manifests: BASE, files: &["storage/base/src/engine/sled"] },
     Owned { name: "fjall", manifests: BASE, files: &["storage/base/src/engine/fjall"] },
     Owned { name: "lsm-tree", manifests: BASE, files: &["storage/base/src/engine/fjall/lsm.rs"] },
     Owned {
