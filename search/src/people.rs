@@ -26,7 +26,7 @@ fn words(text: &str) -> String {
     (0..tokens.all.len()).flat_map(|index| [" ", tokens.text(index)]).collect()
 }
 
-/// The searchable text of some people.
+/// The searchable text of some people, in the order in which equally good matches are shown.
 #[derive(Debug, Default)]
 pub struct NamePage {
     /// For each person: the words of the name, of its other spellings, and of the ID.
@@ -39,7 +39,7 @@ pub struct NamePage {
 impl NamePage {
     /// Indexes people by ID and name.
     pub fn of<'a>(people: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
-        let mut page = Self::default();
+        let mut texts = Vec::new();
         for (id, name) in people {
             let plain = words(name);
             // `O'Brien` as `obrien`, `Müller` as `mueller`, and `Mueller` as `muller`.
@@ -50,11 +50,18 @@ impl NamePage {
                 without_digraphs(&plain),
                 Some(words(id)),
             ];
-            for spelling in others.iter().flatten().filter(|it| **it != plain).chain([&plain]).rev()
-            {
-                page.text.push_str(spelling);
-                page.text.push(SEPARATOR);
+            let spellings = others.iter().flatten().filter(|it| **it != plain).chain([&plain]);
+            let mut text = String::new();
+            for spelling in spellings.rev() {
+                text.push_str(spelling);
+                text.push(SEPARATOR);
             }
+            texts.push((text, id));
+        }
+        texts.sort_unstable();
+        let mut page = Self::default();
+        for (text, id) in texts {
+            page.text.push_str(&text);
             page.ids.push_str(id);
             page.ends.push((page.text.len() as u32, page.ids.len() as u32));
         }
@@ -76,15 +83,30 @@ impl NamePage {
         (&self.text[start.0 as usize..end.0 as usize], &self.ids[start.1 as usize..end.1 as usize])
     }
 
-    /// Visits the people who match, in the page's order.
-    pub fn find<'a>(&'a self, query: &NameQuery, mut visit: impl FnMut(NameMatch<&'a str>)) {
+    /// Visits the people who match, in the page's order. `visit` returns whether a worse match is still of use.
+    pub fn find<'a>(
+        &'a self,
+        query: &NameQuery,
+        mut visit: impl FnMut(NameMatch<&'a str>) -> bool,
+    ) {
         let mut index = 0;
         while let Some(found) = self.next_candidate(query, index) {
             let (text, id) = self.person(found);
-            if let Some(rank) = query.rank(text, id) {
-                visit(NameMatch { rank, text, id });
-            }
             index = found + 1;
+            let Some(rank) = query.rank(text, id) else { continue };
+            if !visit(NameMatch { rank, text, id }) && rank <= 1 {
+                // Only the whole ID is a better match.
+                let rest = self.ends[found..].windows(2).zip(index..);
+                let is_as_long =
+                    |ends: &[(u32, u32)]| (ends[1].1 - ends[0].1) as usize == query.typed.len();
+                for (_, index) in rest.filter(|(ends, _)| is_as_long(ends)) {
+                    let (text, id) = self.person(index);
+                    if query.is_whole_id(id) {
+                        visit(NameMatch { rank: 0, text, id });
+                    }
+                }
+                return;
+            }
         }
     }
 
@@ -141,8 +163,12 @@ impl NameQuery {
         self
     }
 
+    fn is_whole_id(&self, id: &str) -> bool {
+        id.eq_ignore_ascii_case(&self.typed)
+    }
+
     fn rank(&self, text: &str, id: &str) -> Option<u8> {
-        if id.eq_ignore_ascii_case(&self.typed) {
+        if self.is_whole_id(id) {
             return Some(0);
         }
         if self.terms.is_empty() {

@@ -31,13 +31,13 @@ use crate::reads::page_limit;
 use crate::{Backend, Service, presence};
 
 /// Reads the `next` of an earlier page.
-fn parse_cursor(after: Option<&str>) -> Result<Vec<u8>, ErrorBody> {
+pub fn parse_cursor(after: Option<&str>) -> Result<Vec<u8>, ErrorBody> {
     let position = URL_SAFE_NO_PAD.decode(after.unwrap_or_default()).ok();
     let position = position.filter(|position| position.len() < MAX_KEY_BYTES);
     position.ok_or_else(bad_cursor)
 }
 
-pub(crate) fn bad_cursor() -> ErrorBody {
+pub fn bad_cursor() -> ErrorBody {
     bad_request("`after` must be the `next` value of a previous page")
 }
 

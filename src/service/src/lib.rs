@@ -296,10 +296,7 @@ impl Service {
     }
 
     /// Runs a read barrier, unless the caller accepts `local` state.
-    pub(crate) async fn read_barrier_unless(
-        &self,
-        local: bool,
-    ) -> Result<(), roost_protocol::ErrorBody> {
+    pub async fn read_barrier_unless(&self, local: bool) -> Result<(), roost_protocol::ErrorBody> {
         if local { self.await_own_writes().await } else { self.read_barrier().await }
     }
 

@@ -107,9 +107,12 @@ async fn among_many_hidden_people_only_the_permitted_ones_are_found() {
     set_policies(&node, json!({ "directory": "anyone", "profile_readers": "shared" })).await;
     ask(&node, "u600", "send", json!({ "to": "a", "client_id": "1", "body": "hi" })).await;
     assert_eq!(find(&node, "name=person&limit=1").await, ["u005", "u300", "u600", "u699"]);
+    let words = json!({ "conversation": group, "client_id": "1", "body": "bye" });
+    ask(&node, "u699", "send", words).await;
     ask(&node, "u699", "leave", json!({ "conversation": group })).await;
     set_name(&node, "u300", "Renamed").await;
     assert_eq!(find(&node, "name=person").await, ["u005", "u600"]);
+    assert_eq!(find(&node, "name=person+u69").await, [""; 0], "a narrow search finds no more");
     node.node.shutdown().await;
 }
 

@@ -137,10 +137,11 @@ impl Best<'_> {
         let mut outcome = Ok(());
         page.find(self.query, |found| {
             let worst = self.found.peek().filter(|_| self.found.len() == self.count);
-            if worst.is_some_and(|worst| borrowed(worst) < found)
-                || self.after.is_some_and(|after| found <= borrowed(after))
-            {
-                return;
+            if worst.is_some_and(|worst| borrowed(worst) < found) {
+                return false;
+            }
+            if self.after.is_some_and(|after| found <= borrowed(after)) {
+                return true;
             }
             match admits(found.id) {
                 Ok(true) => {
@@ -153,7 +154,27 @@ impl Best<'_> {
                 Ok(false) => {}
                 Err(why) => outcome = Err(why),
             }
+            true
         });
         outcome
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_best_are_kept_although_a_page_is_left_early() {
+        let mut people: Vec<_> =
+            (0..50).map(|n| (format!("u{n}"), format!("Al {}", 99 - n))).collect();
+        people
+            .extend([("AL", "Zoe"), ("x", "Abe Alder")].map(|(id, name)| (id.into(), name.into())));
+        let page = NamePage::of(people.iter().map(|(id, name)| (id.as_str(), name.as_str())));
+        let query = NameQuery::new("al");
+        let mut best = Best { query: &query, after: None, count: 3, found: BinaryHeap::new() };
+        best.add(&page, |_| Ok(true)).unwrap();
+        let found: Vec<_> = best.found.into_sorted_vec().into_iter().map(|it| it.id).collect();
+        assert_eq!(found, ["AL", "u49", "u48"]);
     }
 }

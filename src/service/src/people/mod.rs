@@ -21,7 +21,7 @@ use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::UserId;
 use roost_storage::store::View;
 
-use self::circle::Circle;
+use self::circle::{Circle, FEW_USERS, MANY_USERS};
 use self::index::Best;
 pub(crate) use self::index::Index;
 use crate::admin::demo_users;
@@ -30,7 +30,7 @@ use crate::directory::{bad_cursor, user_entry};
 use crate::errors::{error, field};
 use crate::limits::check_text;
 use crate::policies::rates::Allowance;
-use crate::policies::{may_read_profile, stored_in};
+use crate::policies::{may_find_profile, stored_in};
 use crate::reads::{check_reader, page_limit};
 use crate::{Authenticated, Backend, Service};
 
@@ -129,10 +129,7 @@ impl Search {
         circle: Option<&Circle>,
         count: usize,
     ) -> Result<Vec<Position>, Fault> {
-        let admits = |id: &str| match (circle, UserId::new(id)) {
-            (Some(circle), Ok(user)) => circle.has(view, &user),
-            _ => Ok(true),
-        };
+        let admits = |id: &str| circle.map_or(Ok(true), |it| it.may_have(view, id));
         let (query, after) = (&self.query, self.after.as_ref());
         let mut best = Best { query, after, count, found: BinaryHeap::new() };
         best.add(&self.nameless, admits)?;
@@ -176,12 +173,16 @@ impl Service {
         let found = self.reads.view(move |view| {
             let policies = stored_in(view)?;
             let audience = policies.profile_readers;
+            let narrow = |max_users| match audience {
+                Whom::Anyone => Ok(None),
+                _ => Circle::of_user(view, (&reader, audience == Whom::Shared), max_users),
+            };
             let circle = match &conversation {
                 Some(id) => match check_reader(view, id, Some(&reader))? {
                     Ok(()) => Some(Circle::of_conversation(view, id)?),
                     Err(why) => return Ok(Err(why)),
                 },
-                None if policies.directory == Directory::Anyone => None,
+                None if policies.directory == Directory::Anyone => narrow(FEW_USERS)?,
                 None => return Ok(Err(directory_off())),
             };
             if let Ok(user) = UserId::new(name.trim())
@@ -189,16 +190,17 @@ impl Service {
             {
                 search.include(view, vec![user])?;
             }
-            let narrow = || match audience {
-                Whom::Anyone => Ok(None),
-                _ => Circle::of_user(view, &reader, audience == Whom::Shared),
-            };
             let shows = |user: &UserId| {
-                Ok((conversation.is_some() || demo_users::name(user).is_none())
-                    && may_read_profile(view, audience, &reader, user)?
+                let is_listed = match &conversation {
+                    Some(id) => view.role_of(user, id)?.is_some(),
+                    None => demo_users::name(user).is_none(),
+                };
+                Ok(is_listed
+                    && may_find_profile(view, audience, &reader, user)?
                     && view.access(user)?.suspended_at_ms.is_none())
             };
-            let (users, next) = search.run((&hub.people, view), circle, narrow, shows)?;
+            let (users, next) =
+                search.run((&hub.people, view), circle, || narrow(MANY_USERS), shows)?;
             let people = users.into_iter().map(|user| person(view, user));
             Ok(Ok(People { people: people.collect::<Result<_, _>>()?, next }))
         });

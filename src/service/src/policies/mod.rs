@@ -296,13 +296,26 @@ pub(crate) fn may_read_profile(
     reader: &UserId,
     owner: &UserId,
 ) -> Result<bool, Fault> {
+    // A message shows who wrote it.
+    Ok(may_find_profile(view, audience, reader, owner)?
+        || audience == Whom::Shared
+            && !view.relation(owner, reader)?.blocks
+            && view.sees_former_member(reader, owner)?)
+}
+
+/// Whether a search shows a profile: like [`may_read_profile`], without those who have only left messages behind.
+pub(crate) fn may_find_profile(
+    view: &View<'_>,
+    audience: Whom,
+    reader: &UserId,
+    owner: &UserId,
+) -> Result<bool, Fault> {
     if audience == Whom::Anyone || reader == owner {
         return Ok(true);
     }
-    // A contact request shows who makes it, and a message who wrote it.
+    // A contact request shows who makes it.
     Ok(audience != Whom::BackEnd
         && !view.relation(owner, reader)?.blocks
         && (view.relation(reader, owner)?.contact == Contact::Wanted
-            || precondition(view, reader, audience, owner)?.is_some()
-            || audience == Whom::Shared && view.sees_former_member(reader, owner)?))
+            || precondition(view, reader, audience, owner)?.is_some()))
 }
