@@ -203,8 +203,8 @@ async fn check_credentials(
 /// Gives a user the provider's name. One that the person has chosen stays until the provider's changes, and a login name
 /// only stands in for a missing one.
 async fn follow_name(service: &SignIn, user: &UserId, claims: &Claims) -> Result<(), ErrorBody> {
-    let standing = newcomer::standing(service, user).await?;
-    let (present, known) = (standing.profile.name, standing.record.provider_name);
+    let known = record::read(service, user).await?.1.provider_name;
+    let present = newcomer::profile(service, user)?.name;
     let is_nameless = present.is_none_or(|name| name == claims.sub() || name == user.as_str());
     // Without `userinfo`, the name may be a lesser form of the known one.
     let may_change = is_nameless

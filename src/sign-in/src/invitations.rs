@@ -260,7 +260,7 @@ impl SignIn {
             ..open(by, now_ms, DEVICE_LINK_MS.min(ends_ms.saturating_sub(now_ms)))
         };
         let mut invitation = add(self, (&by.user, &url), &open, |_| ()).await?;
-        let profile = newcomer::standing(self, &by.user).await?.profile;
+        let profile = newcomer::profile(self, &by.user)?;
         invitation.name = profile.name.map_or_else(|| by.user.to_string(), String::from);
         Ok(invitation)
     }
@@ -278,12 +278,12 @@ impl SignIn {
     }
 }
 
-/// Uses an invitation up, and signs a device in.
+/// Uses an invitation up, and signs a device in. The settings were read after `now_ms`, so any later sign-out ends the token.
 pub(super) async fn redeem(
     service: &SignIn,
-    secret: &str,
-    attempt: Option<&str>,
-    device: DeviceId,
+    settings: Option<settings::Stored>,
+    (secret, attempt): (&str, Option<&str>),
+    (device, now_ms): (DeviceId, u64),
 ) -> Result<SignedIn, ErrorBody> {
     let ended = |why: &str| {
         let advice = "This invitation was already used, or has ended. Ask for a new one.";
@@ -294,8 +294,6 @@ pub(super) async fn redeem(
     let user = user.ok_or_else(|| ended("the invitation is malformed"))?;
     let attempt = attempt.map_or_else(random_text, str::to_owned);
     let (hash, attempt) = (hash_text(secret), hash_text(&format!("{device} {attempt}")));
-    let now_ms = service.unix_ms();
-    let settings = settings::fresh(service).await?;
     let open = record::change(service, &user, |record| {
         let found = record.invitations.iter_mut().find(|it| it.secret == hash);
         let open = found.ok_or_else(|| {

@@ -157,11 +157,14 @@ impl SignIn {
         if proof.page == WebPage::Chat && device.is_none() {
             return Err(bad_request("the chat needs a `device`"));
         }
+        self.await_start().await;
+        let now_ms = self.unix_ms();
         let stored = self.for_visitor().await?;
         let outcome =
             match (&proof.invitation, proof.code.as_ref().zip(proof.verifier.as_ref()), device) {
                 (Some(secret), None, Some(device)) if proof.page == WebPage::Chat => {
-                    invitations::redeem(self, secret, proof.attempt.as_deref(), device).await
+                    let given = (secret.as_str(), proof.attempt.as_deref());
+                    invitations::redeem(self, stored, given, (device, now_ms)).await
                 }
                 (None, Some((code, verifier)), device) => {
                     let issuer = proof.issuer.as_deref();

@@ -16,9 +16,7 @@ use roost_storage::store::View;
 use super::record::{Open, Record};
 use super::session;
 use crate::SignIn;
-use crate::needs::convert::user_id;
-use crate::needs::directory::user_entry;
-use crate::needs::errors::{bad_request, field};
+use crate::needs::directory::{bad_cursor, parse_cursor, user_entry};
 use crate::needs::limits::{check_count, check_text};
 use crate::needs::people::visible_name;
 use crate::needs::reads::page_limit;
@@ -83,9 +81,7 @@ impl SignIn {
     ) -> Result<UserStatuses, ErrorBody> {
         check_count("users", request.users.len(), MAX_LOOKUPS)?;
         request.users.iter().try_for_each(|id| check_text("users", Some(id), MAX_NAME_BYTES))?;
-        if !request.local {
-            self.read_barrier().await?;
-        }
+        self.read_barrier_unless(request.local).await?;
         let (now_ms, with_similar) =
             (self.unix_ms(), if request.exact { 0 } else { MAX_WITH_SIMILAR });
         let read = self.reads.view(move |view| {
@@ -113,16 +109,10 @@ impl SignIn {
         _: &Admin,
         query: InvitationsQuery,
     ) -> Result<OpenInvitations, ErrorBody> {
-        let (mut after, limit) = (
-            field(
-                "after",
-                query.after.as_deref().filter(|it| !it.is_empty()).map(parse_cursor).transpose(),
-            )?,
-            page_limit(query.limit)?,
-        );
-        if !query.local {
-            self.read_barrier().await?;
-        }
+        let after = String::from_utf8(parse_cursor(query.after.as_deref())?);
+        let mut after = UserId::new(after.map_err(|_| bad_cursor())?).ok();
+        let limit = page_limit(query.limit)?;
+        self.read_barrier_unless(query.local).await?;
         let now_ms = self.unix_ms();
         let read = self.reads.view(move |view| {
             let mut open = Vec::new();
@@ -167,9 +157,4 @@ impl SignIn {
         lease.why_ended(self).is_some_and(|why| why.reason != Some(Reason::Suspended))
             || self.settings().get().revocations.check_user_token(invitation.created_at_ms).is_err()
     }
-}
-
-fn parse_cursor(cursor: &str) -> Result<UserId, ErrorBody> {
-    let text = URL_SAFE_NO_PAD.decode(cursor).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-    user_id(&text.ok_or_else(|| bad_request("must be the `next` value of a previous page"))?)
 }

@@ -94,10 +94,14 @@ pub(super) async fn existing_user(service: &SignIn, user: &str) -> Result<UserId
     exists.then_some(user).ok_or_else(|| error(ErrorCode::NotFound, "user not found"))
 }
 
+pub(super) fn profile(service: &SignIn, user: &UserId) -> Result<Profile, ErrorBody> {
+    let stored = service.reads.metadata(&MetadataKey::User(user.clone()))?;
+    Ok(stored.and_then(|it| decode_profile(&it)).unwrap_or_default())
+}
+
 /// Changes the name in a user's profile, and keeps the rest.
 pub(super) async fn set_name(service: &SignIn, user: &UserId, name: &str) -> Result<(), ErrorBody> {
-    let stored = service.reads.metadata(&MetadataKey::User(user.clone()))?;
-    let mut profile = stored.and_then(|it| decode_profile(&it)).unwrap_or_default();
+    let mut profile = profile(service, user)?;
     let name = (0..=name.len().min(MAX_NAME_BYTES))
         .rev()
         .find_map(|end| name.get(..end))

@@ -78,6 +78,11 @@ fn suggestion(similar: &[String]) -> String {
     }
 }
 
+/// Whether the token may not look users up, or the node is still of a release that cannot.
+fn is_unavailable(why: &ApiError) -> bool {
+    why.is_not_found() || matches!(why, ApiError::Refused { code, .. } if code == "forbidden")
+}
+
 /// The users in the same order.
 pub(crate) async fn look_up_all(
     api: &Api,
@@ -90,9 +95,7 @@ pub(crate) async fn look_up_all(
         let statuses =
             match api.submit::<UserStatuses>(Method::POST, USER_LOOKUPS_PATH, &request).await {
                 Ok(found) => found.users,
-                Err(why) if !matches!(why.downcast_ref(), Some(ApiError::Refused { .. })) => {
-                    return Err(why);
-                }
+                Err(why) if !why.downcast_ref().is_some_and(is_unavailable) => return Err(why),
                 // The command's own request tells whether the token suffices.
                 Err(_) => {
                     let assumed =
