@@ -16,6 +16,7 @@ export function amended(message, amendments) {
     if (operation === 'recall') return
     const { body, data, reaction: text = '', on = true } = fields
     if (body !== undefined) message = { ...message, body, body_base64: undefined, edited_at_ms: at_ms }
+    if (fields.mentions) message = { ...message, mentions: fields.mentions, mention_all: fields.mention_all }
     if (data) {
       handedOut.add(Object(data))
       message = { ...message, data }

@@ -1,7 +1,7 @@
 // Overlays stored conversations with a tab's in-memory data: live user profiles, and the partial text of streaming
 // messages.
 
-import { current, draftKey, fromStored } from './drafts.js'
+import { current, draftKey, fromStored, targetOfKey } from './drafts.js'
 import { isPair } from './items.js'
 import { Live } from './live.js'
 import { Texts } from './texts.js'
@@ -106,18 +106,29 @@ export class Display {
   conversation(row) {
     const { name, picture = row.picture } = row.with ? this.#live(row.with).value : {}
     const last = row.last && this.texts.shown(row.last)
-    return variant(row, { title: name || row.title, picture, last, draft: this.#draftOf(row) })
+    return variant(row, { title: name || row.title, picture, last, ...this.#draftsOf(row) })
   }
 
   /** @param {Conversation} row */
-  #draftOf(row) {
+  #draftsOf(row) {
+    const { drafts, threadDrafts } = this.#device.state
+    if (!drafts.size) return { draft: undefined, thread_draft: undefined }
+    const direct = isPair(row) && row.with ? [draftKey({ to: row.with })] : []
+    const keys = [...direct, draftKey({ conversation: row.id })]
+    return {
+      draft: this.#draftAt(keys.find((key) => drafts.has(key))),
+      thread_draft: this.#draftAt(keys.flatMap((key) => threadDrafts.get(key) ?? [])[0]),
+    }
+  }
+
+  #draftAt(key = '') {
     const { drafts, restores } = this.#device.state
-    if (!drafts.size) return
-    const direct = isPair(row) && row.with ? drafts.get(draftKey({ to: row.with })) : undefined
-    const stored = direct ?? drafts.get(draftKey({ conversation: row.id }))
+    const stored = drafts.get(key)
     if (!stored || typeof stored !== 'object') return
-    if (this.#drafts.get(stored)?.[0] !== restores)
-      this.#drafts.set(stored, [restores, fromStored(current(stored, restores))])
+    if (this.#drafts.get(stored)?.[0] !== restores) {
+      const [draft, thread] = [fromStored(current(stored, restores)), targetOfKey(key)?.thread]
+      this.#drafts.set(stored, [restores, draft && thread ? { ...draft, thread } : draft])
+    }
     return this.#drafts.get(stored)?.[1]
   }
 

@@ -7,7 +7,7 @@
  * @property {number} [answered] the `seq` of the message being replied to; not a copy, which would survive a recall
  * @property {[user: string, name: string][]} [mentions]
  * @property {import('./types.js').Attachment[]} [files] those whose upload is complete
- * @property {{ seq: number, body?: string, version?: number }} [edit] an edit; once the user has changed the text, with
+ * @property {{ seq: number, body?: string, version?: number, mentions?: [string, string][] }} [edit] an edit; once the user has changed the text, with
  *   that text and the message's version at that moment
  * @property {number} [unreadFrom] the message that the user marked as unread
  * @property {number} [restores] the position's when it was written
@@ -16,7 +16,7 @@
 /** @param {{ conversation?: string, to?: string, thread?: number }} target */
 export const draftKey = ({ conversation, to, thread }) => JSON.stringify({ conversation, to, thread })
 
-/** The target of a key from `draftKey`; none for an application's own key. @param {string} key @returns {{ conversation?: string, to?: string } | undefined} */
+/** The target of a key from `draftKey`; none for an application's own key. @param {string} key @returns {{ conversation?: string, to?: string, thread?: number } | undefined} */
 export function targetOfKey(key) {
   try {
     const target = JSON.parse(key)

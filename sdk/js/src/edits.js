@@ -14,6 +14,10 @@ const MAX_ACCEPTED = 1_000
 /** Whether an edit was refused because its message had changed. @param {Outgoing} entry */
 export const isConflict = ({ operation, error }) => operation === 'edit' && error === 'already_exists'
 
+/** Whether a refused edit stays in the outbox, since its text has no other place. @param {Outgoing} entry */
+export const keepsText = (entry) =>
+  isConflict(entry) || (entry.operation === 'edit' && entry.error === 'not_a_member')
+
 /** The version that an edit can depend on, if any. A message last edited before 0.1.5 has none. @param {Partial<Message>} message */
 const versionOf = ({ streaming, version, edited_at_ms }) =>
   streaming ? undefined : (version ?? (edited_at_ms ? undefined : 0))

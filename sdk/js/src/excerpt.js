@@ -29,6 +29,8 @@ export class Excerpt extends MessageList {
   #part
   #release
   #id = ''
+  /** Its row, while the user is no member. @type {object | undefined} */
+  #preview
   /** The loaded messages, by ascending `seq`. Each change makes a new array. @type {Message[]} */
   #stored = []
   /** The loaded `seq` range is `#from` to `#to`, without gaps. It is empty until the first page arrives. */
@@ -90,10 +92,18 @@ export class Excerpt extends MessageList {
 
   /** Internal: applies a committed transaction. @param {import('./types.js').Changes} changes */
   changed({ reset, reloaded, items = [] }) {
-    const id = this.device.state.find(this.target)?.id ?? ''
+    const row = this.device.state.shown(this.target)
+    const [id, preview] = [row?.id ?? '', row?.preview && row]
     const own = items.filter(({ conversation }) => conversation === id)
-    if (id !== this.#id || reset || reloaded?.includes(id) || own.some(isSkipped)) {
+    if (
+      id !== this.#id ||
+      preview !== this.#preview ||
+      reset ||
+      reloaded?.includes(id) ||
+      own.some(isSkipped)
+    ) {
       this.#id = id
+      this.#preview = preview
       this.#restart()
       this.older()
     } else {
@@ -245,6 +255,8 @@ function storedPage(device, conversation, { before, after, thread, limit }) {
  */
 export async function readPage(device, conversation, range) {
   const { before = Infinity, after, thread, limit } = range
+  const preview = device.state.previews.get(conversation)
+  if (preview && !preview.readable) return { messages: [], more: false }
   // The node may not have the message yet.
   if (range.before && before > (device.state.conversations.get(conversation)?.tail ?? 0) + 1)
     await device.request('pull', { after: 0, limit: 1, linearizable: true })

@@ -17,6 +17,8 @@ export class History extends MessageList {
   #stored = []
   /** The conversation that is shown; none before the first message to somebody. */
   #id = ''
+  /** Its row, while the user is no member. The messages then come from a node. @type {object | undefined} */
+  #preview
   /** All stored messages from here on are in `#stored`; `Infinity` until the first page is read. */
   #from = Infinity
   /** Whether it has messages that the store has evicted. */
@@ -67,12 +69,17 @@ export class History extends MessageList {
 
   /** For the SDK. @param {Changes} changes */
   changed(changes) {
-    const row = this.device.state.find(this.target)
-    const id = row?.id ?? ''
+    const row = this.device.state.shown(this.target)
+    const [id, preview] = [row?.id ?? '', row?.preview && row]
     const restarts =
-      id !== this.#id || changes.reset || changes.reloaded?.includes(id) || this.#isOutdated(changes)
+      id !== this.#id ||
+      preview !== this.#preview ||
+      changes.reset ||
+      changes.reloaded?.includes(id) ||
+      this.#isOutdated(changes)
     if (restarts) {
       this.#id = id
+      this.#preview = preview
       this.#from = Infinity
       this.#hasEvicted = false
       this.#beginning += 1
@@ -81,7 +88,7 @@ export class History extends MessageList {
       else this.#stored = []
     }
     const hasNewMember = changes.items?.some((item) => item.conversation === id && item.change === 'joined')
-    if (row && (restarts || hasNewMember) && (row.member_count ?? 0) <= READS_TOLD)
+    if (row && !preview && (restarts || hasNewMember) && (row.member_count ?? 0) <= READS_TOLD)
       this.device.ask('members', id).catch(() => {})
     this.#meanwhile?.push(changes)
     this.#apply(changes)
@@ -126,8 +133,11 @@ export class History extends MessageList {
       const meanwhile = []
       this.#meanwhile = meanwhile
       const uncached =
-        this.#from < this.#cachedFrom &&
-        (await readPage(this.device, id, { before: this.#from, limit: wanted }))
+        (this.#preview || this.#from < this.#cachedFrom) &&
+        (await readPage(this.device, id, {
+          before: this.#from < Infinity ? this.#from : undefined,
+          limit: wanted,
+        }))
       const read = uncached ? uncached.messages : await this.device.page(id, this.#from, wanted)
       if (beginning !== this.#beginning) return
       const from = uncached ? (uncached.more && read[0]?.seq) || 0 : this.#cachedFrom
@@ -139,7 +149,8 @@ export class History extends MessageList {
       this.#show()
       wanted -= page.length
       if (!wanted || from <= 1) return
-      if (this.#from >= this.#cachedFrom) await this.device.ask('older', { conversation: id, limit })
+      if (!this.#preview && this.#from >= this.#cachedFrom)
+        await this.device.ask('older', { conversation: id, limit })
       if (beginning !== this.#beginning) return
     }
   }

@@ -20,6 +20,7 @@ export { MemoryStore } from './store.js'
  * @typedef {import('./types.js').Draft} Draft
  * @typedef {import('./types.js').FileData} FileData
  * @typedef {import('./types.js').FileRef} FileRef
+ * @typedef {import('./types.js').Listing} Listing
  * @typedef {import('./types.js').LocalFile} LocalFile
  * @typedef {import('./types.js').Member} Member
  * @typedef {import('./types.js').Message} Message
@@ -28,6 +29,7 @@ export { MemoryStore } from './store.js'
  * @typedef {import('./types.js').ReadersPage} ReadersPage
  * @typedef {import('./types.js').Profile} Profile
  * @typedef {import('./types.js').Progress} Progress
+ * @typedef {import('./types.js').QuietHours} QuietHours
  * @typedef {import('./types.js').Relation} Relation
  * @typedef {import('./types.js').Signal} Signal
  * @typedef {import('./types.js').Status} Status

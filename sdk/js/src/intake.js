@@ -46,6 +46,8 @@ export class Intake {
     // A reply stays in its conversation, even if another user has that name by the time it is sent.
     if (message.reply_to || message.thread) message.conversation ||= state.find(message)?.id ?? ''
     const { user: sender, restores } = state
+    const name = state.find(message)?.name
+    if (name) message.conversation_name = name
     const accept = async () => {
       const { copies, ...files } = given ? await prepare(device, given) : { copies: undefined }
       if (condition) message.fields = { ...message.fields, ...(await condition()) }

@@ -36,7 +36,7 @@ export function conversation(told, user) {
     ends_known: told.unread === (last && last.seq > told.read && counts(last, user) ? 1 : 0),
   }
   row.ends_known ||= told.active_at_ms !== undefined
-  if (row.unread) addEnds(row, [last ?? {}, { expires_at_ms: told.stale_at_ms }])
+  if (row.unread || row.mentions) addEnds(row, [last ?? {}, { expires_at_ms: told.stale_at_ms }])
   if (keptTo(row) && row.from > 1) row.review = true
   return titled(row)
 }
@@ -53,6 +53,19 @@ export const keptTo = (row) => (row.retention === 'until_delivered' ? Infinity :
 /** Whether a message counts while it is unread. @param {Message} message @param {string} user */
 export const counts = ({ sender, silent, system, notify = false }, user) =>
   sender !== user && !silent && (!system || notify)
+
+/**
+ * Whether a message counts in `mentions` while it is unread. A quiet reply does so only for those whom it alerts.
+ * @param {Message} message @param {string} user
+ */
+export const alerts = (message, user) =>
+  counts(message, user)
+    ? Boolean(message.mention_all || message.mentions?.includes(user))
+    : message.sender !== user && Boolean(message.alerts?.includes(user))
+
+/** Whether a message records a change of its conversation. A member can send that type, but not with `system`. @param {Message} message */
+export const isChange = ({ system, content_type }) =>
+  Boolean(system) && content_type === 'application/vnd.roost.change'
 
 /** What a conversation adds to a badge. One that was marked as unread counts at least one. @param {Conversation | undefined} row */
 export const unreadOf = (row) => row?.unread || Number(row?.marked_unread ?? false)
@@ -221,6 +234,7 @@ export function takeOver(state, items, found, reacted, shown) {
     } else if (item.kind === 'edit' && message) {
       if ((message.seq >= row.from || keptTo(row)) && !isCleared) messages.set(key(message), message)
       if (row.last?.seq === message.seq) row.last = message
+      edited(row, message, state.user)
     } else if (item.kind === 'recall' && message) {
       messages.delete(key(message))
       recalled.set(key(message), { conversation: id, seq: message.seq })
@@ -311,15 +325,18 @@ function wrote(row, message, user) {
   const read = message.sender === user ? row.read : (row.reads[message.sender] ?? row.seen)
   // This device's newest read position may have reached the server after the message.
   const isHeld = message.sender === user && (row.marked_unread || row.unconfirmed)
-  const advances = read === message.seq - 1 && !isHeld
-  // The sender of a system message need not be a member.
-  const isMember = !message.system || message.sender === row.with || message.sender in row.reads
+  const advances = read === message.seq - 1 && !isHeld && !isChange(message)
+  // The sender of a system message, or an incoming webhook's bot, need not be a member.
+  const hasUnknownMembers = Object.keys(row.reads).length < (row.member_count ?? Infinity) - 1
+  const isMember =
+    message.sender === row.with || message.sender in row.reads || (!message.system && hasUnknownMembers)
   if (message.sender !== user && isMember) {
     readBy(row, { [message.sender]: advances ? message.seq : read })
     if (row.kind === 'direct') row.with ??= message.sender
     titled(row)
   }
-  if (message.expires_at_ms && message.seq > row.read && counts(message, user)) addEnds(row, [message])
+  const [isCounted, isMention] = [counts(message, user), alerts(message, user)]
+  if (message.expires_at_ms && message.seq > row.read && (isCounted || isMention)) addEnds(row, [message])
   if (message.seq <= row.tail) {
     // The server counted it already, but not beside those that only this device has.
     if (keptTo(row)) row.review = true
@@ -340,14 +357,22 @@ function wrote(row, message, user) {
   }
   // An own message can be read as soon as it is answered, before those below it have come.
   if (message.seq <= row.read) return
-  if (!counts(message, user)) {
-    row.recalled = [...row.recalled.slice(-KEPT), message.seq]
-    return
-  }
-  row.unread += 1
-  if (!message.mentions?.includes(user)) return
+  if (isCounted) row.unread += 1
+  else row.recalled = [...row.recalled.slice(-KEPT), message.seq]
+  if (!isMention) return
   row.mentions += 1
   row.mentioned = [...row.mentioned, message.seq]
+}
+
+/** An edit may add or remove a mention. @param {Conversation} row @param {Message} message @param {string} user */
+function edited(row, message, user) {
+  if (message.seq <= row.read || message.sender === user) return
+  // Only the server knows which messages it had counted.
+  if (alerts(message, user)) row.review ||= !row.mentioned.includes(message.seq)
+  else if (row.mentions) {
+    forgetMentions(row, (seq) => seq === message.seq)
+    row.review = true
+  }
 }
 
 /** @param {Conversation} row @param {Message} message @param {string} user */
@@ -367,7 +392,8 @@ function tookBack(row, message, user) {
 function forgetMentions(row, gone) {
   const left = row.mentioned.filter((seq) => !gone(seq))
   const mentions = row.mentions - row.mentioned.length + left.length
-  row.mentions = Math.max(0, Math.min(mentions, row.unread))
+  const most = row.terms?.quiet_threads ? row.tail - row.read : row.unread
+  row.mentions = Math.max(0, Math.min(mentions, most))
   row.mentioned = left
 }
 

@@ -36,8 +36,17 @@ export class MessageList extends Live {
 
   /** This list's entry in `roost.conversations`. A direct conversation has none before its first message. */
   get conversation() {
-    const row = this.device.state.find(this.target)
+    const row = this.device.state.shown(this.target)
     return row && this.display.conversation(row)
+  }
+
+  /** Internal: the messages that are hidden although the cluster has not confirmed their recall. */
+  get recalling() {
+    const [stored] = this.#input
+    return this.#amendments.flatMap(({ operation, seq, fields: { seq: recalled = 0 } = {} }) => {
+      const message = operation === 'recall' && !seq ? stored[find(stored, recalled)] : undefined
+      return message?.seq === recalled ? message : []
+    })
   }
 
   /** Whether there are newer messages than those shown: only with `around`. */

@@ -10,13 +10,22 @@ import { keptTo } from './items.js'
 
 /** A row has the profiles of so many of its newest senders. */
 const MAX_SENDERS = 50
+/** And of so many members, so that they can be mentioned. */
+const MAX_MEMBERS = 20
 
 /**
- * The users that a row shows: a direct conversation's peer, and the senders of its stored messages.
+ * The users that a row shows: a direct conversation's peer, the senders of its stored messages, and a small group's members.
  * @param {Conversation} row
  */
-export const usersOf = ({ with: peer, last, senders = [] }) => [
-  ...new Set([peer ?? [], last?.sender ?? [], senders.map(([user]) => user)].flat()),
+export const usersOf = ({ with: peer, last, senders = [], reads = {} }) => [
+  ...new Set(
+    [
+      peer ?? [],
+      last?.sender ?? [],
+      senders.map(([user]) => user),
+      Object.keys(reads).slice(0, MAX_MEMBERS),
+    ].flat(),
+  ),
 ]
 
 /**
@@ -46,11 +55,11 @@ export class Names {
   /** The users whom a row shows, and about whom no node has answered. @type {Set<string>} */
   missing = new Set()
 
-  /** Returns the users whose name or picture is new. @param {[string, Profile][]} profiles */
+  /** Returns the users whose name, picture or kind is new. @param {[string, Profile][]} profiles */
   learn(profiles) {
     const changed = new Set()
-    for (const [user, { name, picture }] of profiles) {
-      const profile = { ...(name && { name }), ...(picture && { picture }) }
+    for (const [user, { name, picture, kind }] of profiles) {
+      const profile = { ...(name && { name }), ...(picture && { picture }), ...(kind && { kind }) }
       if (JSON.stringify(profile) !== JSON.stringify(this.#profiles.get(user))) changed.add(user)
       this.#profiles.set(user, profile)
       this.missing.delete(user)

@@ -24,7 +24,7 @@ import { queueTail } from './lookups.js'
 const SKEW = 3_600_000
 /** Entries whose files are uploaded at a time. */
 const MAX_UPLOADS = 2
-/** So many failed edits, recalls and reactions stay for an application that does not discard them. */
+/** So many failed operations stay for an application that does not discard them. */
 const MAX_FAILED = 20
 /** A wait for a limit is shown from this length on, in milliseconds. */
 const SHOWN_WAIT = 2_000
@@ -257,15 +257,11 @@ const unlessExpired = ({ reuploaded, uploaded }, answer) =>
 
 /** Returns the queue position that shows the effect, if that is waited for. @param {Connection} connection @param {Outgoing} entry */
 async function perform(connection, { operation, conversation, client_id, fields }) {
-  const { seq, body, data, version, follows, reaction, on } = fields ?? {}
-  if (operation === 'edit')
-    return (await connection.request('edit', { conversation, seq, body, data, version, follows, client_id }))
-      .seq
-  if (operation === 'recall')
-    return (await connection.request('recall', { conversation, seq, client_id })).seq
-  if (operation === 'leave') return void (await connection.request('leave', { conversation }))
-  await connection.request('react', { conversation, seq, reaction, on })
-  return UNKNOWN
+  if (operation === 'edit' || operation === 'recall')
+    return (await connection.request(operation, { conversation, ...fields, client_id })).seq
+  if (operation === 'mark_unread') await connection.request('arrange', { conversation, unread: true })
+  else await connection.request(String(operation), { conversation, ...fields })
+  return operation === 'react' ? UNKNOWN : undefined
 }
 
 /**
@@ -281,6 +277,7 @@ async function ask(connection, entry) {
     thread,
     streaming,
     mentions,
+    mention_all,
     data,
     silent,
     operation,
@@ -301,6 +298,7 @@ async function ask(connection, entry) {
       keep_unread: thread ? (entry.keep_unread ?? true) : undefined,
       streaming,
       mentions,
+      mention_all,
       data,
       silent,
       files: files?.map(sendFields),

@@ -39,6 +39,7 @@ const PROPERTIES = /** @type {const} */ ([
   'labels',
   'findPeople',
   'messageActions',
+  'linkOf',
   'beforeSend',
   'reactions',
   'filter',

@@ -4,7 +4,7 @@
 // depends on data that the device may lack. So the client shows an estimate, and sets the row's `review` flag. A row's
 // `ends` are the expiry times of its unread messages, and its rank is its sort key in the list.
 
-import { addEnds, counts, keptTo, rank, readBy, readUpTo } from './items.js'
+import { addEnds, alerts, counts, keptTo, rank, readBy, readUpTo } from './items.js'
 
 /**
  * @typedef {import('./types.js').Conversation} Conversation
@@ -64,7 +64,11 @@ export const isUnconfirmed = (row) => row.unconfirmed && !row.unsent
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export function reviewAt(row) {
   if (row.review || (row.unread && !row.ends_known)) return 0
-  const expiries = [row.unread && row.ends?.[0], row.last?.expires_at_ms, row.muted_until_ms]
+  const expiries = [
+    (row.unread || row.mentions) && row.ends?.[0],
+    row.last?.expires_at_ms,
+    row.muted_until_ms,
+  ]
   return Math.min(...expiries.map((end) => end || Infinity))
 }
 
@@ -105,7 +109,8 @@ export function addKept(row, stored, user, now) {
   const unexpired = stored.filter((message) => !hasExpired(message, now))
   const unread = unexpired.filter((message) => message.seq > row.read && counts(message, user))
   row.unread = Math.max(row.unread, unread.length)
-  row.mentions = Math.max(row.mentions, unread.filter(({ mentions }) => mentions?.includes(user)).length)
+  const mentions = unexpired.filter((message) => message.seq > row.read && alerts(message, user))
+  row.mentions = Math.max(row.mentions, mentions.length)
   row.last ??= unexpired.filter(({ seq }) => seq <= keptTo(row)).pop() ?? null
   return unread
 }

@@ -7,7 +7,7 @@ import { ConversationList } from './conversation-list.js'
 import { Device } from './device.js'
 import { Display } from './display.js'
 import { current, draftKey, fromStored, targetOfKey, toStored } from './drafts.js'
-import { Edits, isConflict } from './edits.js'
+import { Edits, isConflict, keepsText } from './edits.js'
 import { RoostError } from './errors.js'
 import { Excerpt, fetchMessage, storedMessage } from './excerpt.js'
 import { Files } from './files.js'
@@ -41,7 +41,7 @@ import { inBatches } from './watches.js'
  * @typedef {{ conversation: string, to?: undefined } | { to: string, conversation?: undefined }} Target
  *   a conversation, or the direct one with a user
  * @typedef {{ conversation: string, seq: number }} Place a message, or anything that names one
- * @typedef {import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, keep_unread?: boolean, files?: (FileRef | string)[] }>} SendOptions
+ * @typedef {import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'mention_all' | 'data' | 'silent'> & { ttl_ms?: number, keep_unread?: boolean, files?: (FileRef | string)[] }>} SendOptions
  * @typedef {Pick<Message, 'body' | 'body_base64'> & Omit<SendOptions, 'files'> & { files?: (FileRef | string | import('./types.js').NewFile)[] | undefined }} NewMessage
  * @typedef {{ onAccepted?: () => void }} WriteOptions `onAccepted` is called once the write is stored, in the outbox or else by a node
  * @typedef {{ label?: string | undefined }} Filter only the conversations to which the backend gave this label
@@ -108,7 +108,7 @@ const unlessClosed = (error) => {
 
 /** A message that left the outbox, without what only that needs. @param {import('./types.js').Outgoing} entry @returns {Message} */
 function stored(entry) {
-  const { place, to, ttl_ms, restores, durable, uploaded, reuploaded, ...message } = entry
+  const { place, to, conversation_name, ttl_ms, restores, durable, uploaded, reuploaded, ...message } = entry
   return message
 }
 
@@ -233,7 +233,8 @@ export class Roost {
 
   /** @param {Parameters<Roost['send']>[0]} given @param {WriteOptions} [write] @param {true} [streaming] */
   #send({ conversation = '', to, body, body_base64, files, ...options }, write, streaming) {
-    const { content_type, ttl_ms, reply_to, thread, keep_unread, mentions, data, silent } = options
+    const { content_type, ttl_ms, reply_to, thread, keep_unread, mentions, mention_all, data, silent } =
+      options
     const given = {
       to,
       body,
@@ -245,6 +246,7 @@ export class Roost {
       keep_unread,
       streaming,
       mentions,
+      mention_all,
       data,
       silent,
     }
@@ -388,10 +390,10 @@ export class Roost {
    * @param {import('./search.js').SearchOptions} [options]
    * @returns {Promise<import('./search.js').SearchPage>}
    */
-  async search(text, { conversation, sender, from_ms, to_ms, after, limit } = {}) {
+  async search(text, { conversation, listed, sender, from_ms, to_ms, after, limit } = {}) {
     // What this device shows can be found, also at another node than the one that delivered it.
     const applied = this.#device.state.position?.applied
-    const query = { text, conversation, sender, from_ms, to_ms, after, limit, applied }
+    const query = { text, conversation, listed, sender, from_ms, to_ms, after, limit, applied }
     return searchPage(await this.request('search', query))
   }
 
@@ -400,8 +402,9 @@ export class Roost {
    * `{ ...message, data }`, only the field that was replaced changes. If that field has changed since `version`,
    * by default the one that this device has, it fails with `already_exists`, and stays in `outbox` for `overwrite`.
    * @param {Place & Pick<Message, 'body' | 'data' | 'version'>} message
+   * @param {Pick<Message, 'mentions' | 'mention_all'>} [options] with `mentions`, both replace the message's
    */
-  async edit(message) {
+  async edit(message, { mentions, mention_all } = {}) {
     const { conversation, seq } = message
     let { body, data } = message
     if (data && 'sender' in message) {
@@ -411,15 +414,15 @@ export class Roost {
         if ('streaming' in message || body === seen?.body) body = undefined
       }
     }
-    await this.#edit({ ...message }, { seq, body, data })
+    await this.#edit({ ...message }, { seq, body, data, mentions, mention_all })
   }
 
   /** Repeats an edit that failed with `already_exists`, for the message as it is now. @param {import('./types.js').Outgoing} entry */
   async overwrite(entry) {
-    const { conversation, fields: { seq = 0, body, data } = {} } = entry
+    const { conversation, fields: { seq = 0, version, follows, ...fields } = {} } = entry
     if (!isConflict(entry)) throw new TypeError('`overwrite` takes an edit that failed with `already_exists`')
     const current = (await this.message(conversation, seq)) ?? { conversation, seq }
-    await this.#edit(current, { seq, body, data }, { onAccepted: () => this.discard(entry).catch(() => {}) })
+    await this.#edit(current, { seq, ...fields }, { onAccepted: () => this.discard(entry).catch(() => {}) })
   }
 
   /** @param {Place & Partial<Message>} seen @param {import('./types.js').Outgoing['fields']} fields @param {WriteOptions} [options] */
@@ -471,9 +474,14 @@ export class Roost {
     return this.request('readers', { conversation, seq, unread, after, limit, applied })
   }
 
-  /** Pins or unpins a message for all members. @param {Place} message @param {boolean} [on] */
+  /** Pins or unpins a message for all members, through the outbox. @param {Place} message @param {boolean} [on] */
   async pin({ conversation, seq }, on = true) {
-    await this.request('pin', { conversation, seq, on })
+    await this.#enqueue({ conversation, operation: 'pin', fields: { seq, on } })
+  }
+
+  /** Marks a message's conversation as unread, as `arrange` does, but through the outbox. @param {Place} message */
+  async markUnread({ conversation, seq }) {
+    await this.#enqueue({ conversation, operation: 'mark_unread', fields: { seq } })
   }
 
   /** The user has read up to this message. @param {Place} message */
@@ -525,9 +533,34 @@ export class Roost {
     return this.createConversation(wish)
   }
 
-  /** Joins a group or channel whose `terms.join` is `anyone`. @param {string} conversation */
+  /** Joins a group or channel whose `terms.join` is `anyone`, through the outbox. @param {string} conversation */
   async join(conversation) {
-    await this.request('join', { conversation })
+    await this.#enqueue({ conversation, operation: 'join' })
+  }
+
+  /**
+   * A page of the listed conversations, by name.
+   * @param {import('./types.js').BrowseOptions} [options]
+   * @returns {Promise<{ conversations: import('./types.js').Listing[], more: boolean, next?: string }>}
+   */
+  browse({ text, conversation, archived, after, limit } = {}) {
+    return this.request('browse', { text, conversation, archived, after, limit })
+  }
+
+  /**
+   * Lets `history` show a listed conversation before the user joins it. Later messages show after the next call.
+   * @param {string} id
+   * @returns {Promise<import('./types.js').Listing | undefined>} `undefined` if it is not listed for this user
+   */
+  async preview(id) {
+    const [listing] = (await this.browse({ conversation: id })).conversations
+    const { previews, conversations } = this.#device.state
+    const none = { role: 'member', may: [], tail: 0, read: 0, unread: 0, preview: true }
+    if (!listing || conversations.has(id)) previews.delete(id)
+    else previews.set(id, conversation({ ...listing, ...none }, this.user))
+    for (const history of this.#histories.values())
+      if (history.target.conversation === id) history.changed({})
+    return listing
   }
 
   /**
@@ -639,7 +672,7 @@ export class Roost {
   }
 
   /** Replaces the user's profile; `picture` may be an uploaded file. @param {Omit<Profile, 'picture'> & { picture?: string | FileRef }} profile */
-  async setProfile(profile) {
+  async setProfile({ kind: _, ...profile }) {
     await this.request('set_profile', { ...profile, picture: pictureText(profile.picture) })
   }
 
@@ -721,6 +754,22 @@ export class Roost {
    */
   async setNotifications(conversation, on, { mentions } = {}) {
     await this.request('set_notifications', { conversation, on, mentions })
+  }
+
+  /** Whether a message is to notify the user now, by the rule that push notifications follow. @param {Place} message @returns {Promise<boolean>} */
+  async notification({ conversation, seq }) {
+    return (await this.request('notification', { conversation, seq })).notify
+  }
+
+  /** The hours in which the user is not notified, if any. @returns {Promise<import('./types.js').QuietHours | undefined>} */
+  async quietHours() {
+    const { from_minute, to_minute, time_zone } = await this.request('quiet_hours')
+    return time_zone ? { from_minute, to_minute, time_zone } : undefined
+  }
+
+  /** Sets those hours for all devices of the user, or removes them. @param {import('./types.js').QuietHours} [hours] */
+  async setQuietHours(hours) {
+    await this.request('set_quiet_hours', { ...hours })
   }
 
   /** Watches these users' presence in `online`. @param {string[]} users */
@@ -855,10 +904,11 @@ export class Roost {
     }
     for (const history of this.#histories.values()) history.changed(changes)
     for (const entry of outbox) {
-      // Its caller gets the error. Without one, as after a restart, it stays in the outbox, as a conflict always does.
-      if (entry.error && entry.operation && !isConflict(entry) && this.#sends.has(entry.client_id)) {
+      // Its caller gets the error. Without one, as after a restart, it stays in the outbox, as some edits always do.
+      if (entry.error && entry.operation && !keepsText(entry) && this.#sends.has(entry.client_id)) {
         state.outbox.delete(entry.place)
         this.#device.discard(entry.place, entry).catch(() => {})
+        this.#list.refresh([])
       }
       if (entry.error)
         this.#settle(
@@ -960,6 +1010,7 @@ export class Roost {
     for (const timer of this.#typists.values()) clearTimeout(timer)
     if (code === 'logged_out') {
       this.#isLoggedOut = true
+      this.#device.state.previews.clear()
       this.#changed({ reset: true, clearsDrafts: true, settled: [...this.#device.state.outbox.keys()] })
       this.#display.forget()
       this.online.set({})

@@ -10,6 +10,7 @@ import { withFileRefs } from './attachments.js'
 /**
  * @typedef {object} SearchOptions
  * @property {string} [conversation] only in this one
+ * @property {boolean} [listed] also in the listed conversations that the user can read without being a member
  * @property {string} [sender] only this user's messages
  * @property {number} [from_ms] only messages sent at or after this time
  * @property {number} [to_ms] only messages sent at or before this time

@@ -1,6 +1,7 @@
 // What a tab knows in memory: all conversations and the outbox, but only the messages on screen.
 
 import { amended } from './amend.js'
+import { draftKey, targetOfKey } from './drafts.js'
 import { isPair, rank, unreadOf } from './items.js'
 import { reviewAt } from './review.js'
 
@@ -25,8 +26,13 @@ export class State {
   /** By place, in the order in which they were written. @type {Map<number, Outgoing>} */
   outbox = new Map()
 
+  /** The listed conversations that this tab reads without being a member. @type {Map<string, Conversation>} */
+  previews = new Map()
+
   /** The stored drafts, by key. @type {Map<string, unknown>} */
   drafts = new Map()
+  /** The keys of the threads' drafts, newest first, by the key of their conversation's. @type {Map<string, string[]>} */
+  threadDrafts = new Map()
 
   // Sums and indexes of the conversations, so that a message costs the same however many there are.
 
@@ -55,18 +61,26 @@ export class State {
     if (position) this.position = position
     for (const row of conversations) {
       this.#put(row.id, row)
+      this.previews.delete(row.id)
       if (isPair(row) && row.with) this.#direct.set(row.with, row.id)
     }
     for (const id of gone) this.#put(id)
-    if (rest.clearsDrafts) this.drafts.clear()
-    for (const [key, draft] of rest.drafts ?? []) {
-      if (draft === undefined) this.drafts.delete(key)
-      else this.drafts.set(key, draft)
-    }
+    if (rest.clearsDrafts) for (const drafts of [this.drafts, this.threadDrafts]) drafts.clear()
+    for (const [key, draft] of rest.drafts ?? []) this.#putDraft(key, draft)
     for (const entry of outbox) this.outbox.set(entry.place, entry)
     // Another tab's word of an earlier message may come after this tab's own.
     if (outbox.length) this.outbox = new Map([...this.outbox].sort(([a], [b]) => a - b))
     for (const place of settled) this.outbox.delete(place)
+  }
+
+  /** @param {string} key @param {unknown} draft */
+  #putDraft(key, draft) {
+    if (draft === undefined) this.drafts.delete(key)
+    else this.drafts.set(key, draft)
+    const { thread, ...target } = targetOfKey(key) ?? {}
+    if (!thread) return
+    const others = this.threadDrafts.get(draftKey(target))?.filter((other) => other !== key) ?? []
+    this.threadDrafts.set(draftKey(target), draft === undefined ? others : [key, ...others])
   }
 
   /** @param {string} id @param {Conversation} [row] */
@@ -110,15 +124,16 @@ export class State {
     )
   }
 
-  /** The conversations that have waiting writes, with their effect: what is on its way is the newest of its own. */
+  /** The conversations that have waiting or refused writes, with their effect: what is on its way is the newest of its own. */
   withPending() {
     /** @type {Map<string, Conversation>} */
     const rows = new Map()
     for (const entry of this.outbox.values()) {
       const stored = this.find(entry)
       const row = stored && (rows.get(stored.id) ?? stored)
-      if (!row || entry.error) continue
-      if (entry.operation)
+      if (!row) continue
+      if (entry.error) rows.set(row.id, { ...row, refused: true, hidden: undefined })
+      else if (entry.operation)
         rows.set(row.id, { ...row, last: (row.last && amended(row.last, [entry])) ?? null })
       else
         rows.set(row.id, {
@@ -132,7 +147,7 @@ export class State {
     return rows
   }
 
-  /** The edits, recalls and reactions that wait for a conversation. @param {string} [id] */
+  /** The writes other than messages that wait for a conversation. @param {string} [id] */
   amendments(id) {
     return [...this.outbox.values()].filter(
       (entry) => entry.operation && !entry.error && entry.conversation === id,
@@ -144,6 +159,11 @@ export class State {
     const direct = this.conversations.get(this.#direct.get(to) ?? '')
     // The conversation with a user who was deleted is not the one with whoever has the name now.
     return this.conversations.get(conversation) ?? (direct?.with === to ? direct : undefined)
+  }
+
+  /** The conversation whose messages a list shows: the user's own, or else a preview. @param {Target} target */
+  shown(target) {
+    return this.find(target) ?? this.previews.get(target.conversation ?? '')
   }
 
   /** What is on its way to the same place keeps its order. @param {Target} target */

@@ -275,8 +275,10 @@ export class Sync {
     const others = members.filter(({ user }) => user !== this.state.user)
     await this.#change(id, (row) => {
       row.member_count = members.length
-      if (members.length <= READS_TOLD)
-        readBy(row, Object.fromEntries(others.map(({ user, read }) => [user, read])))
+      if (members.length > READS_TOLD) return
+      // A bot that wrote without being a member never reads.
+      row.reads = Object.fromEntries(others.map(({ user }) => [user, row.reads[user] ?? 0]))
+      readBy(row, Object.fromEntries(others.map(({ user, read }) => [user, read])))
     })
     return members
   }

@@ -129,6 +129,10 @@
  * @property {string} [picture] where its picture is; for a direct one, the other user's
  * @property {string[]} typing who types now
  * @property {Draft} [draft] what the user has written there, and not sent
+ * @property {Draft & { thread?: number }} [thread_draft] the same for one of its threads
+ * @property {true} [refused] the outbox holds a refused write to it
+ * @property {true} [preview] the user is no member, and has asked for its `preview`
+ * @property {boolean} [readable] whether a preview has messages
  * @property {number} active_ms when something was last said
  * @property {Record<string, number>} reads how far each of the others has read, as far as that is told
  * @property {number} from for the SDK: the stored messages are complete from here on; all at 0 or 1
@@ -155,6 +159,25 @@
  */
 
 /** @typedef {Wire['Member']} Member */
+
+/**
+ * A listed conversation, as members and others see it.
+ * @typedef {Pick<Conversation, 'id' | 'kind' | 'name' | 'picture' | 'data' | 'terms'> & { member_count: number, joined?: boolean, readable?: boolean }} Listing
+ */
+
+/**
+ * @typedef {object} BrowseOptions
+ * @property {string} [text] only those in whose name or topic words begin with it
+ * @property {string} [conversation] only this one, also if it is archived
+ * @property {boolean} [archived] archived ones too
+ * @property {string} [after] the previous page's `next`
+ * @property {number} [limit]
+ */
+
+/**
+ * When the user is not notified: from and to so many minutes after midnight, in an IANA time zone.
+ * @typedef {{ from_minute: number, to_minute: number, time_zone: string }} QuietHours
+ */
 
 /**
  * How long a conversation keeps its messages; `until_delivered`: until all devices of all members have them, 30 days at most.
@@ -205,11 +228,12 @@
  * @typedef {object} OutgoingFields
  * @property {number} place
  * @property {string} [to]
+ * @property {string} [conversation_name] as it was then: the user may lose the conversation before this is sent
  * @property {number} [ttl_ms]
  * @property {boolean} [keep_unread]
  * @property {number} [restores] the position's when it was written
- * @property {'edit' | 'recall' | 'react' | 'leave'} [operation] `seq` is then the queue position that shows its effect
- * @property {Pick<Message, 'body' | 'data'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean }} [fields] of the operation
+ * @property {'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'join' | 'leave'} [operation] `seq` is then the queue position that shows its effect
+ * @property {Pick<Message, 'body' | 'data' | 'mentions' | 'mention_all'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean }} [fields] of the operation
  * @property {Attachment[]} [uploaded] `files`, once the local ones are uploaded
  * @property {boolean} [reuploaded] an upload expired, and was started again
  */

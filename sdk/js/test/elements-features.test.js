@@ -6,9 +6,11 @@ import { test } from 'node:test'
 import { bob, cluster, NODE } from './embedding.js'
 import { testFeatures } from './features.js'
 import { Source } from './source.js'
+import { testTeams } from './teams.js'
 import { MARKDOWN, Visitor } from './visitor.js'
 
 testFeatures(0)
+testTeams(0)
 
 test('the tag loads one compressed, cacheable file of at most 121 KB', async (test) => {
   const ann = await Visitor.create('desktop')

@@ -108,13 +108,12 @@ test('a message at a daily limit says why it waits, survives a reload, and is se
   assert.doesNotMatch(await ann.log.innerText(), /daily limit/)
 })
 
-test('edits and a recall without a connection block nothing, survive a reload, and report a refusal', async () => {
+test('edits, a recall and a pin without a connection look waiting, block nothing, survive a reload, and report a refusal', async () => {
   ann = await Visitor.create('desktop')
   for (const body of ['helo', 'mistake', 'doomed']) await ann.receives(body, {}, ann.user)
   await ann.open()
   await ann.message('helo').waitFor()
-  await ann.page.evaluate('WebSocket.prototype.send = () => {}; chat.client.reconnect()')
-  await ann.waitUntil('chat.client.status.value.error')
+  await ann.disconnect()
   for (const [old, body] of [
     ['helo', 'hello'],
     ['doomed', 'too late'],
@@ -125,9 +124,20 @@ test('edits and a recall without a connection block nothing, survive a reload, a
   }
   await ann.choose('Recall', 'mistake')
   await ann.press('Recall', ann.dialog)
-  for (const gone of [ann.dialog, ann.message('mistake')]) await gone.waitFor({ state: 'detached' })
+  await ann.dialog.waitFor({ state: 'detached' })
+  await ann.choose('Pin message', 'hello')
+  await ann.choose('Mark as unread', 'too late')
+  await ann.reloadOffline()
+  await ann.message(/hello.*sending.*Waiting to save this edit.*Waiting to pin it/).waitFor()
+  await ann.message(/mistake.*sending.*Others still see it/).waitFor()
+  await ann.audit('amendments')
+  await ann.press('Cancel', ann.log.locator('p', { hasText: 'Waiting to mark it as unread' }))
   await bob.recall({ conversation: ann.conversation, seq: 3 })
-  await ann.page.reload()
+  await ann.reconnect()
+  await ann.sees('Pinned (1)')
+  await ann.waitUntil('chat.client.outbox.value.every(({ error }) => error)')
+  assert.doesNotMatch(await ann.log.innerText(), /Waiting|mistake/)
+  assert.equal((await ann.summary()).marked_unread, undefined)
   await ann.page.getByRole('alert').getByText('too late').waitFor()
   await until(
     'the result',
@@ -137,6 +147,66 @@ test('edits and a recall without a connection block nothing, survive a reload, a
         .value.map(({ body }) => body)
         .join() === 'hello',
   )
+})
+
+test('the list leads to a first message that waits, and to what was written to a group that the user has lost', async () => {
+  ann = await Visitor.create('desktop')
+  const option = (/** @type {RegExp} */ name) => ann.page.getByRole('option', { name })
+  await ann.receives('helo', {}, ann.user)
+  await ann.open({ hasList: true })
+  await ann.press(option(/Team/))
+  await ann.message('helo').waitFor()
+  await ann.disconnect()
+  await ann.choose('Edit', 'helo')
+  await ann.write('hello all')
+  await until('the field is free', async () => !(await ann.field.inputValue()))
+  await ann.write('my resignation')
+  await ann.page.evaluate('chat.open({ to: "cy" })')
+  await ann.write('first words')
+  await ann.press(option(/Team/))
+  await bob.removeMembers(ann.conversation, [ann.user])
+  await ann.reloadOffline()
+  await ann.press(option(/first words/))
+  await ann.message(/first words.*sending/).waitFor()
+  await ann.reconnect()
+  await ann.message(/first words.*stored/).waitFor()
+  await ann.press(option(/Team.*Not sent.*my resignation/))
+  await ann.sees('You are no longer a member')
+  await ann.page.getByRole('alert').getByText('hello all').waitFor()
+  await ann.audit('lost')
+  assert.deepEqual(await ann.message('resignation').getByRole('button').allTextContents(), [
+    'Copy text',
+    'Remove',
+  ])
+  await ann.press('Remove')
+  await ann.press('Close')
+  await until('one row', async () => (await option(/./).count()) === 1)
+})
+
+test('a forwarded copy names its author, reaches a person without a chat, looks waiting, and reads nothing', async () => {
+  ann = await Visitor.create('desktop')
+  await cluster.act('cy', 'send', { to: ann.user, body: 'unread' })
+  await ann.receives('The plan')
+  await ann.open({ hasList: true })
+  await ann.page.evaluate(
+    'void (chat.findPeople = (text) => (text === "Dan" ? [{ user: "dan", name: "Dan Wu" }] : []))',
+  )
+  await ann.press(ann.page.getByRole('option', { name: /Team/ }))
+  await ann.message('The plan').waitFor()
+  await ann.disconnect()
+  await ann.choose('Forward', 'The plan')
+  for (const name of ['Cy', 'Dan']) {
+    await ann.dialog.getByRole('searchbox').fill(name)
+    await ann.dialog.getByRole('button', { name }).waitFor()
+    await ann.page.keyboard.press('Enter')
+    await ann.sees(`Waiting to forward it to ${name}`)
+  }
+  await ann.page.reload()
+  await ann.waitUntil('chat.client?.conversations.value.length === 3 && !chat.client.outbox.value.length')
+  await ann.page.getByRole('option', { name: /Cy Young.*The plan.*1 unread/ }).waitFor()
+  await ann.press(ann.page.getByRole('option', { name: /dan/ }))
+  await ann.menu(/The plan Forwarded from Bob/)
+  assert.equal(await ann.page.getByRole('menuitem', { name: 'Edit' }).count(), 0)
 })
 
 test('a database of version 1 opens whole, and its unsent message is sent', async () => {

@@ -294,10 +294,14 @@ test('the focus stays in the chat when the user is removed from the open group',
   }
 })
 
-test('a rejected message says why in words', async () => {
+test('a text that is too long stays in the field, and a rejected message says why in words', async () => {
   await open(`<roost-chat ${as('kit')} to="bob"></roost-chat>`)
-  await field.fill('long '.repeat(14_000))
+  await field.fill('长'.repeat(22_000))
+  await page.getByRole('status').getByText('This message is too long').waitFor()
   await field.press('Enter')
+  await page.getByRole('alert').getByText('This message is too long').waitFor()
+  assert.equal((await field.inputValue()).length, 22_000)
+  await page.evaluate('void chat.client.send({ to: "bob", body: "long ".repeat(14_000) })')
   await page.getByText('Not sent: the message is too large').waitFor()
   await page.evaluate('chat.lang = "zh"')
   await page.getByText('未被接受：消息过大').waitFor()

@@ -31,7 +31,7 @@ const FEATURES = {
     assert.deepEqual([last.seq, last.reactions], [1, undefined])
     await ann.choose('Recall', 'station')
     await ann.press('Recall', ann.dialog)
-    await ann.sees('Nothing here yet')
+    await ann.sees('A message is no longer available')
     await ann.field.pressSequentially('one\ntwo')
     assert.equal(await ann.field.inputValue(), device === 'phone' ? 'one\ntwo' : 'two')
   },

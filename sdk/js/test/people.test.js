@@ -16,6 +16,7 @@ test('each call asks what the protocol has, and gives what it answers', async ()
   const terms = /** @type {const} */ ({ write: 'admins', history: 'joined' })
   const bob = { user: 'bob', contact: 'asked', text: "It's me" }
   const row = { ...(await withBob([]).conversations()).conversations[0], terms, pins: [7] }
+  const night = { from_minute: 1_320, to_minute: 0, time_zone: 'Asia/Shanghai' }
   const node = new ScriptedNode({
     change_conversation: () => ({ version: 4, done: true, applied: 9 }),
     conversation: () => ({ conversation: row, banned: ['mallory'], applied: 9 }),
@@ -23,6 +24,9 @@ test('each call asks what the protocol has, and gives what it answers', async ()
     profiles: ({ users }) => (users.includes('u7') ? { u7: { name: 'Seven' } } : {}),
     relations: ({ after }) =>
       after ? { relations: [{ user: 'carol' }], more: false } : { relations: [bob], more: true, next: 'bob' },
+    browse: () => ({ conversations: [{ id: 'g' }], more: false }),
+    notification: () => ({ notify: true, applied: 9 }),
+    quiet_hours: () => ({ ...night, applied: 9 }),
     reactions: () => ({ reactions: [{ user: 'bob', texts: ['👍'] }], more: false, next: null }),
   })
   for (const name of [
@@ -35,6 +39,8 @@ test('each call asks what the protocol has, and gives what it answers', async ()
     'set_relation',
     'set_retention',
     'set_notifications',
+    'set_quiet_hours',
+    'join',
   ])
     node.answers[name] = () => ({ applied: 9 })
   const roost = node.client()
@@ -90,7 +96,19 @@ test('each call asks what the protocol has, and gives what it answers', async ()
       'set_notifications',
       { conversation: 'g', on: false, mentions: true },
     ],
-    [() => roost.setProfile({ name: 'Alice' }), undefined, 'set_profile', { name: 'Alice' }],
+    [() => roost.markUnread(messageRef), undefined, 'arrange', { conversation: 'g', unread: true }],
+    [() => roost.join('g'), undefined, 'join', { conversation: 'g' }],
+    [
+      () => roost.browse({ text: 'ra' }),
+      { conversations: [{ id: 'g' }], more: false },
+      'browse',
+      { text: 'ra' },
+    ],
+    [() => roost.notification(messageRef), true, 'notification', messageRef],
+    [() => roost.quietHours(), night, 'quiet_hours', {}],
+    [() => roost.setQuietHours(night), undefined, 'set_quiet_hours', night],
+    [() => roost.setQuietHours(), undefined, 'set_quiet_hours', {}],
+    [() => roost.setProfile({ name: 'Alice', kind: 'guest' }), undefined, 'set_profile', { name: 'Alice' }],
     [() => roost.profiles(people), { u7: { name: 'Seven' } }, 'profiles', { users: ['u100'] }],
     [
       () => roost.setRelation('bob', { contact: true, text: "It's me" }),

@@ -14,6 +14,8 @@ const DEVICES = {
   desktop: { viewport: { width: 1200, height: 760 } },
   phone: { viewport: { width: 390, height: 760 }, hasTouch: true, isMobile: true },
 }
+/** Ends every connection at its next request. */
+const CUT = 'window.send = WebSocket.prototype.send; WebSocket.prototype.send = function () { this.close() }'
 export const MARKDOWN = { content_type: 'text/markdown' }
 
 files['/full.css'] =
@@ -36,8 +38,11 @@ export class Visitor {
   user = `user-${++count}`
   conversation = ''
 
-  /** @param {Device} device @param {{ isOwner?: boolean, kind?: string, name?: string }} [group] */
-  static async create(device, { isOwner = false, kind = 'group', name = 'Team' } = {}) {
+  /** @param {Device} device @param {{ isOwner?: boolean, kind?: string, name?: string, terms?: object, isMember?: boolean }} [group] */
+  static async create(
+    device,
+    { isOwner = false, kind = 'group', name = 'Team', terms, isMember = true } = {},
+  ) {
     pages[device] ??= await newPage({
       ...DEVICES[device],
       permissions: ['microphone', 'clipboard-read', 'clipboard-write'],
@@ -46,7 +51,12 @@ export class Visitor {
     const [owner, member] = isOwner ? [visitor.user, 'bob'] : ['bob', visitor.user]
     await cluster.act(visitor.user, 'set_profile', { name: 'Ann' })
     visitor.conversation = (
-      await cluster.act(owner, 'create_conversation', { kind, name, members: [member, 'cy'] })
+      await cluster.act(owner, 'create_conversation', {
+        kind,
+        name,
+        terms,
+        members: isMember ? [member, 'cy'] : ['cy'],
+      })
     ).conversation
     return visitor
   }
@@ -60,16 +70,36 @@ export class Visitor {
     this.dialog = page.getByRole('dialog').last()
   }
 
-  /** @param {{ html?: string, hasList?: boolean }} [options] `html` has that element's attributes */
-  async open({ html = 'lang="en"', hasList = false } = {}) {
+  /** @param {{ html?: string, hasList?: boolean, attributes?: string }} [options] `html` has that element's attributes, and `attributes` the chat's */
+  async open({ html = 'lang="en"', hasList = false, attributes = '' } = {}) {
     files['/token'] = (await cluster.call('POST', '/v1/tokens', { user: this.user })).token
     files['/visit'] =
       `<!doctype html><html ${html}><meta charset="utf-8"><meta name="viewport" content="width=device-width">
       <title>Shop</title><link rel="stylesheet" href="/full.css"><script type="module" src="http://${NODE}/sdk/elements.js"></script>
       <main><h1>Shop</h1><script src="/drawer.js"></script><div role="alertdialog" aria-modal="true" aria-label="Help">
-      <roost-chat id="chat" token-url="/token" ${hasList ? '' : `conversation="${this.conversation}"`}></roost-chat></div></main>`
+      <roost-chat id="chat" token-url="/token" ${attributes} ${hasList ? '' : `conversation="${this.conversation}"`}></roost-chat></div></main>`
     await this.page.goto(`${ORIGIN}/visit`)
     await this.waitUntil('chat.client?.status.value.state === "online"')
+  }
+
+  /** Lets the client reach no node, until the page is loaded again. */
+  async disconnect() {
+    await this.page.evaluate(`${CUT}; chat.client.reconnect()`)
+    await this.waitUntil('chat.client.status.value.error')
+  }
+
+  /** Loads the page again, with a client that reaches no node until `reconnect`. */
+  async reloadOffline() {
+    files['/offline.js'] = CUT
+    const page = files['/visit']
+    files['/visit'] = page.replace('<title>', '<script src="/offline.js"></script><title>')
+    await this.page.reload()
+    files['/visit'] = page
+  }
+
+  async reconnect() {
+    await this.page.evaluate('WebSocket.prototype.send = window.send; chat.client.reconnect()')
+    await this.waitUntil('chat.client.status.value.state === "online"')
   }
 
   /** @param {string} condition an expression */

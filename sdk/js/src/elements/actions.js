@@ -48,8 +48,9 @@ export function actionsFor(context, pane, row) {
   const { message, model } = row
   const { conversation, seq, sender } = message
   const { may, pinned } = model
-  // An observer's token allows none of the actions that need this.
-  const stored = model.stored && !context.isObserving
+  const stored = model.stored && model.isMember
+  const linkOf = context.host.extension('linkOf')
+  const copyLink = async () => linkOf && copy(linkOf({ conversation, thread: message.thread, seq }))
   const report = () => {
     // The text may change while the user writes a reason.
     const text = row.message.body
@@ -87,7 +88,14 @@ export function actionsFor(context, pane, row) {
       'forward',
       () => openForward(context, row.message),
     ],
-    [message.body, 'copyText', 'copy', 'copy', () => pane.attempt(copy(row.message.body ?? ''))],
+    [
+      message.body && !model.change,
+      'copyText',
+      'copy',
+      'copy',
+      () => pane.attempt(copy(row.message.body ?? '')),
+    ],
+    [model.stored && linkOf, 'copyLink', 'link', 'copy-link', () => pane.attempt(copyLink())],
     [
       may.pin,
       pinned ? 'unpinMessage' : 'pinMessage',

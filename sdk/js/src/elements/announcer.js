@@ -1,6 +1,7 @@
 // An ARIA live region that announces new messages to screen readers. The virtualized message list cannot be one, since
 // scrolling adds and removes its rows.
 
+import { alerts, isChange } from '../items.js'
 import { el } from './dom.js'
 import { textOf } from './facts.js'
 
@@ -31,7 +32,9 @@ export function announcer(context, shouldAnnounce) {
   }
   const announceMessage = (/** @type {import('../types.js').Message} */ message) =>
     announce(message.conversation, () =>
-      say('said', { name: nameOf(message.sender), body: textOf(context, message) }),
+      isChange(message)
+        ? textOf(context, message)
+        : say('said', { name: nameOf(message.sender), body: textOf(context, message) }),
     )
 
   /** @type {typeof client.on} */
@@ -40,7 +43,7 @@ export function announcer(context, shouldAnnounce) {
     () => clearTimeout(timer),
     on('message', (message) => {
       if (message.streaming) streaming.add(`${message.conversation} ${message.seq}`)
-      else if (!message.silent) announceMessage(message)
+      else if (!message.silent || alerts(message, client.user)) announceMessage(message)
     }),
     on('edit', (message) => {
       const key = `${message.conversation} ${message.seq}`

@@ -176,6 +176,24 @@ export const COMPOSER_STYLE = `
   text-align: center;
 }
 
+.join {
+  display: flex;
+  flex-wrap: wrap;
+  gap: 8px 16px;
+  align-items: center;
+  justify-content: center;
+  padding-bottom: max(16px, env(safe-area-inset-bottom));
+  overflow-wrap: anywhere;
+}
+
+.composer .hint:empty {
+  padding: 0;
+}
+
+.portrait.everybody {
+  --_tint: var(--_accent);
+}
+
 .recording {
   display: flex;
   flex: 1;

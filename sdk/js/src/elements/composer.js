@@ -8,18 +8,21 @@ import { el, icon, isComposing, isTouch } from './dom.js'
 import { mergeDrafts } from './draft.js'
 import { textOf } from './facts.js'
 import { fileChooser } from './file-input.js'
-import { splitMentions } from './links.js'
+import { isMarkdown, loadParser, MARKDOWN } from './markdown.js'
 import { Mentions } from './mentions.js'
 import { canRecord, Recording } from './recorder.js'
 import { h, render } from './render.js'
 import { may, slowModeOf } from './rights.js'
+import { mayMentionAll, offersAll, Roster } from './roster.js'
 import { durationOf, intervalOf } from './time.js'
 import { Tray } from './tray.js'
+import { endsInCode, mentionsAll, proseOf, withTidyFences } from './typed.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
  * @typedef {import('./draft.js').Draft} Draft
  * @typedef {import('./extensions.js').Outgoing} Outgoing
+ * @typedef {import('./typed.js').Person} Person
  * @typedef {object} Actions
  * @property {() => import('../types.js').Conversation | undefined} row
  * @property {(message: Outgoing, isOpen: boolean) => Promise<unknown>} send resolves once the outbox has it; `isOpen` unless the user has left its conversation
@@ -29,6 +32,11 @@ import { Tray } from './tray.js'
  * @typedef {{ draft: Draft, address: import('../roost.js').Target & { thread?: number } }} Destination
  */
 
+const MAX_BODY_BYTES = 65_536
+
+/** @param {string} [text] */
+const isTooLong = (text = '') => 3 * text.length > MAX_BODY_BYTES && new Blob([text]).size > MAX_BODY_BYTES
+
 export class Composer {
   input = el('textarea', { class: 'write', part: 'input', rows: 1, dir: 'auto' })
   element = el('form', { class: 'composer', part: 'composer' })
@@ -36,6 +44,7 @@ export class Composer {
   #context
   #actions
   #tray
+  #roster
   #mentions
   /** @type {Destination | undefined} */
   #destination
@@ -52,12 +61,8 @@ export class Composer {
     this.#context = context
     this.#actions = actions
     this.#tray = new Tray(context, () => this.input.focus())
-    this.#mentions = new Mentions(context, this.input, (user, name) => {
-      this.#updateDraft({
-        mentions: [...(this.#draftValue.mentions ?? []), [user, name]],
-        body: this.input.value,
-      })
-    })
+    this.#roster = new Roster(context)
+    this.#mentions = new Mentions(context, this.input, this.#roster, (person) => this.#takeText(person))
     this.element.onsubmit = (event) => {
       event.preventDefault()
       this.#submit()
@@ -79,6 +84,12 @@ export class Composer {
 
   get isEditing() {
     return Boolean(this.#draftValue.edit)
+  }
+
+  /** Whether the field's text is Markdown. An edit keeps its message's format. */
+  get #isMarkdown() {
+    const { edit } = this.#draftValue
+    return edit ? isMarkdown(this.#actions.find(edit.seq) ?? {}) : this.#context.writesMarkdown
   }
 
   /**
@@ -110,6 +121,7 @@ export class Composer {
     const { say } = context
     const { input } = this
     const { draft } = this.#destination
+    if (context.writesMarkdown) loadParser()
     this.#syncField()
     const [statusText, recording, { edit }] = [this.#statusText(draft), this.#voice?.recording, draft.value]
     if (input.placeholder !== placeholder) input.placeholder = placeholder
@@ -134,6 +146,7 @@ export class Composer {
     render(this.element, [
       this.#mentions.draw(),
       h('p', { class: 'failure', role: 'alert' }, draft.failure),
+      h('p', { class: 'slow hint', part: 'hint', role: 'status' }, draft.failure ? '' : this.#hint()),
       statusText &&
         h(
           'div',
@@ -216,7 +229,7 @@ export class Composer {
       body: message.body,
       answered: message.error === 'restored' ? undefined : message.reply_to,
       files: message.files?.filter((file) => !isLocal(file)),
-      mentions: message.mentions?.map((user) => [user, this.#context.nameOf(user)]),
+      mentions: message.mentions?.map((user) => [user, this.#context.bareNameOf(user)]),
     })
     this.#updateAndFocus({ ...merged, edit: undefined })
     return true
@@ -296,34 +309,57 @@ export class Composer {
     return say('answering', { name: nameOf(original.sender), body: textOf(context, original) })
   }
 
+  /** What the writer should know before sending this text. */
+  #hint() {
+    const [context, row, text] = [this.#context, this.#actions.row(), this.#text]
+    if (isTooLong(text)) return context.say('tooLong')
+    if (this.isEditing || !offersAll(context, row) || !mentionsAll(proseOf(text, this.#isMarkdown))) return ''
+    return context.say(mayMentionAll(context, row) ? 'notifiesAll' : 'notifiesNobody', {
+      n: row?.member_count ?? '',
+    })
+  }
+
   #onInput() {
-    const [body, row, { edit, mentions }] = [this.input.value, this.#actions.row(), this.#draftValue]
+    const row = this.#actions.row()
+    this.#takeText()
+    this.#mentions.onInput(row)
+    if (this.#text && row) this.#context.client.typing(row.id)
+  }
+
+  /** Copies the field's text into the draft. @param {Person} [picked] whose name was just put there */
+  #takeText(picked) {
+    const [body, { edit }] = [this.input.value, this.#draftValue]
+    const before = (edit ?? this.#draftValue).mentions ?? []
+    const mentions = [...before, ...(picked ? [picked] : [])].filter(([, name]) => body.includes(`@${name}`))
     this.#text = body
     // Until the first change, the field follows the message.
     const original = edit && edit.body === undefined && this.#actions.find(edit.seq)
     if (original && this.#destination) this.#destination.draft.original = original.body
     this.#updateDraft(
       edit
-        ? { edit: { ...edit, body, version: original ? (original.version ?? 0) : edit.version } }
-        : { body, mentions: mentions?.filter(([, name]) => body.includes(`@${name}`)) },
+        ? { edit: { ...edit, body, mentions, version: original ? (original.version ?? 0) : edit.version } }
+        : { body, mentions },
     )
     this.fitHeight()
-    // An edit cannot change whom a message mentions.
-    if (!edit) this.#mentions.onInput(row)
-    if (body && row) this.#context.client.typing(row.id)
   }
 
   /** @param {KeyboardEvent} event */
   #onKeyDown(event) {
     if (isComposing(event)) return
     if (!this.#mentions.handleKey(event)) {
-      const sends = event.ctrlKey || event.metaKey || (!event.shiftKey && !isTouch())
-      if (event.key === 'Enter' && sends) this.#submit()
+      if (event.key === 'Enter' && this.#enterSends(event)) this.#submit()
       else if (event.key === 'ArrowUp' && !this.input.value) this.edit(this.#actions.lastOwn())
       else if (event.key !== 'Escape' || !this.#cancel()) return
     }
     event.preventDefault()
     event.stopPropagation()
+  }
+
+  /** Whether Enter sends, or else starts a line. @param {KeyboardEvent} event */
+  #enterSends({ ctrlKey, metaKey, shiftKey }) {
+    if (ctrlKey || metaKey) return true
+    const { value, selectionStart } = this.input
+    return !shiftKey && !isTouch() && !(this.#isMarkdown && endsInCode(value.slice(0, selectionStart)))
   }
 
   /** Cancels an edit or a reply, or else leaves a thread. Returns whether there was one. */
@@ -359,10 +395,11 @@ export class Composer {
 
   /** @param {Draft} draft */
   #canSubmit(draft) {
-    return (
-      !draft.isBusy &&
-      Boolean(this.input.value.trim() || (!draft.value.edit && (this.#voice || this.#tray.count(draft))))
-    )
+    const { edit } = draft.value
+    const hasFiles = edit
+      ? this.#actions.find(edit.seq)?.files?.length
+      : this.#voice || this.#tray.count(draft)
+    return !draft.isBusy && Boolean(this.input.value.trim() || hasFiles)
   }
 
   async #submit() {
@@ -388,25 +425,29 @@ export class Composer {
   }
 
   /**
-   * Saves an edit. If the server refuses it, the text stays in the field or is put back. After a conflict the outbox keeps
-   * it, and the pane asks what to do.
+   * Saves an edit. If the server refuses it, the text stays in the field or is put back. After a conflict, or if the user
+   * has lost the conversation, the outbox keeps it, and the pane shows it.
    * @param {Draft} draft @param {NonNullable<import('./draft.js').DraftContent['edit']>} edit
    */
-  async #saveEdit(draft, { seq, body, version }) {
+  async #saveEdit(draft, { seq, body, version, mentions = [] }) {
     const current = this.#actions.find(seq)
     if (body === undefined || body.trim() === current?.body) return
     const context = this.#context
     // A version with the same text is no conflict, such as that of the user's own edit that was still on its way.
     if (current && current.body === draft.original) version = current.version ?? 0
+    if (isTooLong(body)) throw new Error(context.say('tooLong'))
+    const row = this.#actions.row()
+    const text = this.#isMarkdown ? withTidyFences(body.trim()) : body.trim()
+    const changed = current ? await this.#roster.forEdit(row, current, text, mentions) : undefined
     const saved = context.client
-      .edit({ conversation: this.#actions.row()?.id ?? '', seq, body: body.trim(), version })
+      .edit({ conversation: row?.id ?? '', seq, body: text, version }, changed)
       .catch((error) => {
-        if (error.code !== 'already_exists') throw error
+        if (error.code !== 'already_exists' && error.code !== 'not_a_member') throw error
       })
     await context.awaitQueued(saved, (error) => {
       const isInUse = draft.value.edit || draft.value.body || Object(error).code === 'restored'
       this.#updateDraft(
-        isInUse ? mergeDrafts({ body }, draft.value) : { edit: { seq, body, version } },
+        isInUse ? mergeDrafts({ body }, draft.value) : { edit: { seq, body, version, mentions } },
         draft,
       )
       draft.failure = context.errorText(error)
@@ -416,24 +457,24 @@ export class Composer {
   /** @param {Destination} place */
   async #send({ draft, address }) {
     const { body = '', answered, mentions = [] } = draft.value
+    const [context, row] = [this.#context, this.#actions.row()]
     // A reply to a message that is gone becomes an ordinary message.
     const reply_to = answered && this.#actions.find(answered) !== null ? answered : undefined
     const voice = this.#voice
     this.stopRecording()
     if (voice && !(voice.recording.elapsed && (await voice.attached))) return
     const files = this.#tray.count(draft) ? await this.#tray.files(draft) : []
-    const names = splitMentions(
-      body,
-      mentions.map(([, name]) => name),
-    ).filter((_, index) => index % 2)
-    const users = [...new Set(mentions.filter(([, name]) => names.includes(name)).map(([user]) => user))]
+    const mentioned = await this.#roster.forMessage(row, address.to, body, mentions)
+    const text = context.writesMarkdown
+      ? { body: withTidyFences(body.trim()), content_type: MARKDOWN }
+      : { body: body.trim() }
     /** @type {Outgoing} */
-    const message = { ...address, body: body.trim(), reply_to, files: [...files] }
-    if (users.length) message.mentions = users
+    const message = { ...address, ...text, ...mentioned, reply_to, files: [...files] }
     const beforeSend = this.#context.host.extension('beforeSend')
     const verdict = beforeSend && (await beforeSend(message))
     if (verdict === false || verdict === null || this.#context.isClosed) return
     const approved = typeof verdict === 'object' ? verdict : message
+    if (isTooLong(approved.body)) throw new Error(context.say('tooLong'))
 
     // Restore the target if `beforeSend` dropped it, or the send would fail where the user cannot see it.
     const addressed = approved.to || approved.conversation ? approved : Object.assign({}, approved, address)

@@ -87,6 +87,16 @@ export const CONTENT_STYLE = `
   margin-top: 2px;
 }
 
+/* The time shares the last line of a single paragraph, as it does that of plain text. */
+.single:has(> p),
+.single > p {
+  display: inline;
+}
+
+.single:has(> p) + .meta {
+  margin-top: 7px;
+}
+
 .markdown :is(ul, ol) {
   padding-inline-start: 1.7em;
   list-style: revert;
@@ -228,6 +238,12 @@ tr > .right {
   object-fit: contain;
 }
 
+/* A transparent picture's content may be dark or light. */
+.loaded,
+.local {
+  background: repeating-conic-gradient(#b4b9bf 0 25%, #c6cad0 0 50%) 0 0 / 16px 16px;
+}
+
 .files audio {
   width: 280px;
 }
@@ -295,6 +311,7 @@ dialog.sheet.full .viewer {
 
 .slide {
   position: relative;
+  container-type: size;
   touch-action: pan-y pinch-zoom;
 }
 
@@ -303,6 +320,14 @@ dialog.sheet.full .viewer {
   width: 100%;
   height: 100%;
   object-fit: contain;
+}
+
+/* Only as large as the picture, so that its background is. */
+.slide > .loaded {
+  inset: 0;
+  width: min(100cqw, 100cqh * var(--_ratio));
+  height: auto;
+  margin: auto;
 }
 
 .pager {

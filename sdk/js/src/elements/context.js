@@ -11,8 +11,11 @@ import { causeText } from './error-words.js'
 import { Namesakes } from './namesakes.js'
 import { Observer } from './observer.js'
 import { callHostPage, Outlets } from './outlets.js'
+import { Overdue } from './overdue.js'
 import { h, render } from './render.js'
 import { searchable } from './searchable.js'
+import { standIns } from './stand-ins.js'
+import { onNewDay } from './time.js'
 
 /** @typedef {import('../types.js').Conversation} Conversation */
 
@@ -45,6 +48,8 @@ export class Context {
   /** Built once after each change, and extended by each new profile. @type {Namesakes | undefined} */
   #namesakes
   isClosed = false
+  /** The guests and bots among those whom the page's `findPeople` gave. @type {Map<string, 'guest' | 'bot'>} */
+  foundKinds = new Map()
   /** The content of the latest uploads, by file ID, to show until they are sent. @type {Map<string, Blob>} */
   uploaded = new Map()
 
@@ -60,7 +65,10 @@ export class Context {
     this.foundNames = namesByClient.get(client) ?? new Map()
     namesByClient.set(client, this.foundNames)
     this.searchable = searchable(client)
-    this.onClose(this.searchable.subscribe(this.changed))
+    this.overdue = new Overdue(this.changed)
+    this.onClose(this.searchable.subscribe(this.changed), onNewDay(this.changed))
+    if (client.outbox)
+      this.onClose(client.outbox.subscribe(this.overdue.update), () => this.overdue.update([]))
   }
 
   /**
@@ -82,6 +90,11 @@ export class Context {
   /** The locale, for dates and numbers. */
   get locale() {
     return this.host.locale
+  }
+
+  /** Whether what the user types is sent as Markdown. */
+  get writesMarkdown() {
+    return this.host.attribute('markdown') !== null
   }
 
   get headingLevel() {
@@ -132,26 +145,35 @@ export class Context {
   }
 
   /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
-  nameOf = (user) =>
+  bareNameOf = (user) =>
     this.#profile(user).name ||
     this.host.extension('names')?.(user) ||
     this.foundNames.get(user) ||
     (DELETED.test(user) ? this.say('deletedUser') : user)
 
+  /** Whether a user is a guest or a bot. @param {string} user */
+  kindOf = (user) => this.#profile(user).kind ?? this.foundKinds.get(user)
+
+  /** A user's name for a sentence, with the mark of a guest or bot. @param {string} user */
+  nameOf = (user) => {
+    const [name, kind] = [this.bareNameOf(user), this.kindOf(user)]
+    return kind ? this.say(kind === 'bot' ? 'botNamed' : 'guestNamed', { name }) : name
+  }
+
   /** A user's ID if another known user has a name that looks the same, and otherwise nothing. @param {string | undefined} user */
   namesakeId(user) {
-    const name = user && user !== this.client.user && !DELETED.test(user) && this.nameOf(user)
+    const name = user && user !== this.client.user && !DELETED.test(user) && this.bareNameOf(user)
     if (!name) return ''
     this.#namesakes ??= new Namesakes(this.client.conversations.value, [
       ...this.foundNames,
-      ...[...this.#profiles.keys()].map((id) => /** @type {[string, string]} */ ([id, this.nameOf(id)])),
+      ...[...this.#profiles.keys()].map((id) => /** @type {[string, string]} */ ([id, this.bareNameOf(id)])),
     ])
     return this.#namesakes.isShared(name) ? user : ''
   }
 
   /** The ID that a list of people shows under a user's name, if any. @param {string} user */
   listedId = (user) =>
-    this.host.attribute('show-ids') !== null && this.nameOf(user) !== user ? user : this.namesakeId(user)
+    this.host.attribute('show-ids') !== null && this.bareNameOf(user) !== user ? user : this.namesakeId(user)
 
   /** A user's name, after its ID if it has a namesake: a long name is cut off. @param {string} user */
   distinctNameOf = (user) => (this.namesakeId(user) ? `(${isolate(user)}) ` : '') + this.nameOf(user)
@@ -171,14 +193,19 @@ export class Context {
     const { client, host } = this
     const [label, filter] = [host.attribute('label'), host.extension('filter')]
     const hidesEmpty = host.attribute('hide-empty') !== null
-    if (!label && !filter && !hidesEmpty) return client.conversations.value
-    return client.conversations.value.filter(
+    const unlisted = standIns(client)
+    const rows = unlisted.length ? [...unlisted, ...client.conversations.value] : client.conversations.value
+    if (!label && !filter && !hidesEmpty) return rows
+    return rows.filter(
       (row) =>
         (!label || row.label === label) &&
         (!hidesEmpty || row.last || isOpen?.(row)) &&
         (!filter || callHostPage(() => filter(row))),
     )
   }
+
+  /** What opens a row of `listed`. @param {import('./stand-ins.js').Row} row @returns {import('../roost.js').Target} */
+  targetOf = (row) => (row.standIn && row.with ? { to: row.with } : { conversation: row.id })
 
   /** One of the user's conversations, also if it is hidden from the list. @param {string} id */
   rowOf(id) {
@@ -285,7 +312,7 @@ export class Context {
       live = this.client.profile(user)
       this.#profiles.set(user, live)
       // The other user with this name may already be drawn without an ID.
-      if (this.#namesakes?.add(user, this.nameOf(user))) this.#scheduleDraw()
+      if (this.#namesakes?.add(user, this.bareNameOf(user))) this.#scheduleDraw()
       const first = live.value
       this.onClose(live.subscribe((profile) => profile === first || this.changed()))
     }

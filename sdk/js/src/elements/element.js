@@ -2,7 +2,7 @@
 
 import { Host } from './host.js'
 import { flush, schedule } from './page.js'
-import { en } from './words-en.js'
+import { ENGLISH } from './words.js'
 
 /** @typedef {import('./extensions.js').Extensions} Extensions */
 
@@ -29,7 +29,7 @@ export function assign(element, properties) {
 
 export class RoostElement extends Base {
   /** The English labels, by the keys that `labels` takes. */
-  static defaultLabels = Object.freeze(en)
+  static defaultLabels = Object.freeze(ENGLISH)
 
   static observedAttributes = [
     'nodes',
@@ -42,6 +42,8 @@ export class RoostElement extends Base {
     'label',
     'hide-empty',
     'show-ids',
+    'markdown',
+    'mention-all',
     'background-when-hidden',
     'id',
   ]

@@ -12,6 +12,8 @@ const REASONS = {
   slow_mode: 'whySlowMode',
   muted: 'youAreMuted',
   banned: 'whyBanned',
+  archived: 'whyArchived',
+  guest: 'whyGuest',
   reply_stopped: 'whyReplyEnded',
   reply_restarted: 'whyReplyEnded',
   uploads_off: 'noFiles',

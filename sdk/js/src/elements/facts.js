@@ -1,11 +1,14 @@
 // Computes the view model of a message's row, such as grouping, permissions and delivery status. Also
 // summarizes a message as one line of text.
 
+import { isChange } from '../items.js'
 import { isRegenerable, statusOf } from './assistant.js'
+import { changeText } from './changes.js'
 import { summaryOf } from './file-words.js'
 import { formatOf, plainTextOf } from './markdown.js'
 import { isAddressed, isStored, may, mayChange, mayStop } from './rights.js'
 import { dayOf, sameDay } from './time.js'
+import { aliasesOf, EVERYBODY } from './typed.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
@@ -14,6 +17,9 @@ import { dayOf, sameDay } from './time.js'
  * @typedef {import('./words.js').Say} Say
  * @typedef {'waiting' | 'stored' | 'read' | 'refused' | ''} DeliveryStatus
  */
+
+/** The key of a forwarded copy's `data` that names its author. Its sender may claim any. */
+export const FORWARDED = 'roost.forwarded'
 
 /** The maximum length of a quote. More would never be visible. */
 const MAX_QUOTE_LENGTH = 200
@@ -25,7 +31,11 @@ const GROUP_GAP_MS = 5 * 60_000
  * @typedef {object} RowModel
  * @property {string} name the sender's name
  * @property {string} picture the URL of the sender's avatar, if it is shown
+ * @property {string} change the sentence, if the message records a change of the conversation
+ * @property {string} author the name of a forwarded message's author
  * @property {boolean} mine
+ * @property {boolean} isMember whether the user is one, and not only reading
+ * @property {{ place: number, label: import('./words.js').Key }[]} waiting the writes about it that are overdue
  * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop' | 'regenerate', boolean>} may what the user may do
  * @property {boolean} isNewest
  * @property {ReturnType<typeof formatOf>} format
@@ -45,6 +55,7 @@ const GROUP_GAP_MS = 5 * 60_000
  * @property {DeliveryStatus} tick
  * @property {boolean} edited
  * @property {boolean} showsSender whether the sender's name is shown, as in a group
+ * @property {boolean} hasDraft whether the user has begun a reply in its thread
  * @property {boolean} linksToThread whether the row links to its thread; false inside a thread
  */
 
@@ -56,7 +67,9 @@ const GROUP_GAP_MS = 5 * 60_000
  * @param {Conversation} [view.row]
  * @param {boolean} view.more there are older messages
  * @param {boolean} view.moreNewer and newer ones
- * @param {boolean} view.isThread only one thread's messages are shown
+ * @param {number} [view.thread] only this thread's messages are shown
+ * @param {boolean} view.isNew it is a direct conversation before its first message
+ * @param {(after: number, before: number) => number} view.omittedBetween counts the messages that have no row
  * @param {(seq: number) => Message | null | undefined} view.find a message: `null` if it is gone, `undefined` until it is read
  * @param {number} view.highlighted a sequence, or 0
  * @param {number} view.firstUnread a sequence, or 0
@@ -64,23 +77,26 @@ const GROUP_GAP_MS = 5 * 60_000
  * @returns {RowModel}
  */
 export function rowModelOf(context, messages, index, view) {
-  const { row, more, moreNewer, isThread, find, highlighted, annotate } = view
+  const { row, more, moreNewer, thread, find, highlighted, annotate } = view
+  const isThread = Boolean(thread)
   const { client, isObserving } = context
   const { user } = client
   const message = messages[index]
   const [before, after] = [messages[index - 1], messages[index + 1]]
   const mine = message.sender === user && !message.system
   // A gap in the sequence numbers means recalled or expired messages, but does not say which of the two.
+  const missing = (/** @type {number} */ after, /** @type {number} */ before) =>
+    Math.max(0, before - after - 1 - view.omittedBetween(after, before))
   const gap = (/** @type {Message | undefined} */ previous, /** @type {Message | undefined} */ next) =>
     !previous?.seq || previous.place || isThread || (!next && moreNewer)
       ? 0
-      : Math.max(0, (next?.seq || (row?.tail ?? 0) + 1) - previous.seq - 1)
+      : missing(previous.seq, next?.seq || (row?.tail ?? 0) + 1)
   const day = before && sameDay(before, message) ? '' : dayOf(context, message)
-  // Count a leading gap only in direct conversations: a member who joined a group late never had its first messages.
-  const isOldestDirect = !before && !more && !isThread && row?.kind === 'direct'
-  const missingBefore = isOldestDirect
-    ? Math.max(0, message.seq - 1 - (row.cleared_to ?? 0))
-    : gap(before, message)
+  const missingAtStart = () => {
+    if (thread) return Number(find(thread) === null && message.seq !== thread)
+    return hasWholeHistory(row) ? missing(row?.cleared_to ?? 0, message.seq) : 0
+  }
+  const missingBefore = before || more ? gap(before, message) : missingAtStart()
   const labelOf = (/** @type {Message | undefined} */ labelled) =>
     (labelled && annotate(labelled)?.label) ?? ''
   const startsNewGroup = (
@@ -95,18 +111,35 @@ export function rowModelOf(context, messages, index, view) {
     gap(previous, next) > 0 ||
     !sameDay(previous, next) ||
     labelOf(previous) !== labelOf(next)
-  const showsSender = (row !== undefined && row.kind !== 'direct') || Boolean(message.system) || isObserving
-  const [stored, write, isOwn] = [isStored(message), may(row, 'write'), mayChange(message, user)]
+  const isThirdParty =
+    Boolean(message.system) ||
+    (!mine &&
+      row?.with !== undefined &&
+      row.with !== message.sender &&
+      context.kindOf(message.sender) === 'bot')
+  const showsSender = (row !== undefined && row.kind !== 'direct') || isThirdParty || isObserving
+  const writes = unconfirmedWrites(context, message)
+  const isRecalling = writes.some(({ operation }) => operation === 'recall')
+  const change = isChange(message) ? changeText(context, message) : ''
+  const stored = isStored(message) && !isRecalling && !change
+  const [write, isOwn] = [row ? may(row, 'write') : view.isNew, stored && mayChange(message, user)]
+  const author = message.data?.[FORWARDED]
   const react = stored && may(row, 'react')
   return {
     name: context.distinctNameOf(message.sender),
     picture: showsSender && !mine ? context.pictureOf(message.sender) : '',
+    change,
+    author: author ? context.distinctNameOf(author) : '',
     mine,
+    isMember: !isObserving && !row?.preview,
+    waiting: writes
+      .filter(context.overdue.has)
+      .map((entry) => ({ place: entry.place, label: waitingLabelOf(entry) })),
     may: {
       write,
       answer: stored && write,
       react,
-      edit: isOwn && may(row, 'edit'),
+      edit: isOwn && !author && may(row, 'edit'),
       recall: (isOwn && may(row, 'recall')) || (stored && !message.system && may(row, 'recall_others')),
       pin: stored && may(row, 'pin'),
       stop: !isObserving && mayStop(messages, index, user, view),
@@ -119,11 +152,9 @@ export function rowModelOf(context, messages, index, view) {
     },
     isNewest: !after && !moreNewer,
     format: formatOf(context, message),
-    mentions: (message.mentions ?? []).flatMap((mentioned) =>
-      [context.nameOf(mentioned), mentioned].map((name) => ({ name, isMe: mentioned === user })),
-    ),
+    mentions: change ? [] : mentionsOf(context, message),
     pinned: Boolean(row?.pins?.includes(message.seq)),
-    firstUnread: stored && message.seq === view.firstUnread,
+    firstUnread: isStored(message) && message.seq === view.firstUnread,
     stored,
     quote: message.reply_to ? quoteOf(context, find(message.reply_to)) : undefined,
     first: startsNewGroup(before, message),
@@ -134,11 +165,39 @@ export function rowModelOf(context, messages, index, view) {
     label: labelOf(message) === labelOf(before) ? '' : labelOf(message),
     part: annotate(message)?.part ?? '',
     highlighted: highlighted > 0 && message.seq === highlighted,
-    tick: mine ? deliveryStatusOf(message, row) : '',
+    tick: mine ? deliveryStatusOf(message, row, writes) : '',
     edited: message.edited_at_ms !== undefined && !message.streaming,
     showsSender,
     linksToThread: !isThread,
+    hasDraft: stored && row?.thread_draft?.thread === message.seq,
   }
+}
+
+/** Whether the user could see a conversation's first message, unless that is gone. @param {Conversation | undefined} row */
+export const hasWholeHistory = (row) =>
+  row !== undefined && (row.kind === 'direct' || row.terms?.history !== 'joined')
+
+/** @param {Context} context @param {Message} message @returns {import('./links.js').Mention[]} */
+const mentionsOf = ({ client, bareNameOf }, { mentions = [], mention_all }) => [
+  ...mentions.flatMap((user) =>
+    aliasesOf([user, bareNameOf(user)]).map((name) => ({ name, isMe: user === client.user })),
+  ),
+  ...(mention_all ? EVERYBODY.map((name) => ({ name, isMe: true })) : []),
+]
+
+/** The user's writes about a message that the cluster does not have yet. @param {Context} context @param {Message} message */
+const unconfirmedWrites = ({ client }, message) =>
+  client.outbox?.value.filter(
+    ({ conversation, fields, seq, error }) =>
+      fields?.seq === message.seq && conversation === message.conversation && !seq && !error,
+  ) ?? []
+
+/** @param {import('../types.js').Outgoing} entry @returns {import('./words.js').Key} */
+function waitingLabelOf({ operation, fields }) {
+  if (operation === 'pin') return fields?.on ? 'waitingPin' : 'waitingUnpin'
+  if (operation === 'mark_unread') return 'waitingUnread'
+  if (operation === 'react') return 'waitingReaction'
+  return operation === 'recall' ? 'waitingRecall' : 'waitingEdit'
 }
 
 /**
@@ -156,16 +215,18 @@ function quoteOf(context, message) {
   return { name: '', text: say(message === null ? 'absent' : 'earlier'), canJump: message !== null }
 }
 
-/** @param {Message} message @param {Conversation | undefined} row @returns {DeliveryStatus} */
-function deliveryStatusOf(message, row) {
+/** @param {Message} message @param {Conversation | undefined} row @param {import('../types.js').Outgoing[]} writes @returns {DeliveryStatus} */
+function deliveryStatusOf(message, row, writes) {
   if (message.error) return 'refused'
-  if (!message.seq) return 'waiting'
+  if (!message.seq || writes.some(({ operation }) => operation === 'edit' || operation === 'recall'))
+    return 'waiting'
   // Nobody else reads a note to oneself.
   return row && message.seq <= row.seen ? 'read' : 'stored'
 }
 
 /** A message in one line: its body, or else its files or its status. @param {Context} context @param {Message} message */
 export const textOf = (context, message) =>
+  (isChange(message) && changeText(context, message)) ||
   (plainTextOf(context, message) ?? bodyOf(context.say, message)) ||
   summaryOf(context.say, message.files) ||
   statusOf(context.say, message)

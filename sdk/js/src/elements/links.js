@@ -16,6 +16,8 @@ const REST = /[^\s\p{C}<>"`“”‘’«»…—،؛؟\u3000-\u303f\uff00-\uff6
 const ADDRESS = lookbehind(`(?:${START})(?:${BARE_HOST.source}|${REST.source})`, 'giu')
 /** Chinese right after an ASCII letter or digit continues the sentence. */
 const SENTENCE = /([a-z\d])\p{sc=Han}.*/iu
+/** A name must not end inside a word of a script that has spaces. */
+const WORD_GOES_ON = String.raw`[\w\p{sc=Latin}\p{sc=Cyrillic}\p{sc=Greek}]`
 const OPENING = new Map([
   [')', '('],
   [']', '['],
@@ -93,13 +95,13 @@ export function link(address, children) {
   )
 }
 
-/** Splits a text so that every odd piece is one of these names after an `@`. @param {string} text @param {string[]} names */
+/** Splits a text so that every odd piece is one of these names after an `@`, in any case. @param {string} text @param {string[]} names */
 export function splitMentions(text, names) {
   if (!names.length) return [text]
   const patterns = [...names]
     .sort((a, b) => b.length - a.length)
     .map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
-  return text.split(new RegExp(`(?<!\\w)@(${patterns.join('|')})(?!\\w)`))
+  return text.split(new RegExp(`(?<!\\w)[@＠](${patterns.join('|')})(?!${WORD_GOES_ON})`, 'iu'))
 }
 
 /** @param {string} text @param {Mention[]} mentions @returns {Content[]} */
@@ -109,7 +111,8 @@ const withMentions = (text, mentions) =>
     mentions.map(({ name }) => name),
   ).map((piece, index) => {
     if (index % 2 === 0) return piece
-    const names = mentions.some(({ name, isMe }) => isMe && name === piece) ? 'mention me' : 'mention'
+    const isMe = mentions.some(({ name, isMe }) => isMe && name.toLowerCase() === piece.toLowerCase())
+    const names = isMe ? 'mention me' : 'mention'
     return h('span', { class: names, part: names, dir: 'auto' }, `@${piece}`)
   })
 

@@ -13,6 +13,8 @@ import { lookbehind } from './support.js'
 /** @import { Content } from './render.js' */
 /** @import { Message } from '../types.js' */
 
+export const MARKDOWN = 'text/markdown'
+
 /** Markdown with more tokens or deeper nesting is shown as text, since drawing it would stall the page. */
 const [MAX_TOKENS, MAX_DEPTH] = [20_000, 30]
 /** The pause before the parser is requested again, and how long a button says "Copied", in milliseconds. */
@@ -37,8 +39,12 @@ let isRequested = false
 let hasFailed = false
 /** The redraw callbacks to call when the parser has loaded. @type {Set<() => void>} */
 const loadListeners = new Set()
-/** Without and with formulas. @type {WeakMap<Message, Token[] | undefined>[]} */
-const tokenCaches = [new WeakMap(), new WeakMap()]
+/** For each combination of the parser's two options. @type {WeakMap<Message, Token[] | undefined>[]} */
+const tokenCaches = Array.from({ length: 4 }, () => new WeakMap())
+/** The rules that surprise people who chat: `[note]: text` would vanish, and a line above `-` would become a heading. */
+const DOCUMENT_RULES = ['reference', 'lheading']
+/** A line with none of these needs no parser. */
+const SYNTAX = /[\n\\`*_~[<&$]|^\s*([-+#>]|\d+[.)])/
 
 /**
  * A parser rule that keeps underscores in a URL literal. As emphasis, they would cut the link short.
@@ -52,7 +58,11 @@ function keepInAddress(state, silent) {
   return marks !== ''
 }
 
-async function load() {
+/** @param {{ content_type?: string }} message */
+export const isMarkdown = ({ content_type = '' }) => /^text\/markdown\s*(;|$)/i.test(content_type)
+
+export async function loadParser() {
+  if (isRequested) return
   isRequested = true
   try {
     const { default: Parser, cjk } = await import('../vendor/markdown-it.js')
@@ -74,11 +84,13 @@ async function load() {
  * The format in which a message can be rendered now. The first Markdown message starts loading the parser.
  * @param {Context} context @param {Message} message
  */
-export function formatOf(context, { content_type, body }) {
-  if (body === undefined || !/^text\/markdown\s*(;|$)/i.test(content_type ?? '')) return 'text'
+export function formatOf(context, message) {
+  const { body } = message
+  if (body === undefined || !isMarkdown(message)) return 'text'
+  if (context.writesMarkdown && !SYNTAX.test(body)) return 'text'
   if (parser) return 'markdown'
   loadListeners.add(context.changed)
-  if (!isRequested) load()
+  loadParser()
   return hasFailed ? 'text' : 'pending'
 }
 
@@ -125,8 +137,9 @@ function markTasks(tokens) {
 function tokensOf(context, message) {
   if (formatOf(context, message) !== 'markdown' || !parser) return undefined
   const math = Boolean(context.host.extension('renderCode'))
-  const tokenCache = tokenCaches[Number(math)]
+  const tokenCache = tokenCaches[Number(math) + 2 * Number(context.writesMarkdown)]
   if (!tokenCache.has(message)) {
+    parser[context.writesMarkdown ? 'disable' : 'enable'](DOCUMENT_RULES)
     const { body = '', streaming, interrupted } = message
     const tokens = parser
       .parse(streaming || interrupted ? closeOpenSyntax(body, streaming) : body, { math })

@@ -1,14 +1,18 @@
 // Suggests members while the user types `@` and a name.
 
-import { hasFocus } from './dom.js'
+import { hasFocus, icon } from './dom.js'
 import { PeopleSearch } from './people.js'
 import { drawPerson } from './portrait.js'
 import { h } from './render.js'
+import { mayMentionAll } from './roster.js'
 import { lookbehind } from './support.js'
+import { EVERYBODY } from './typed.js'
 
-/** How many members are loaded for local matching. In a larger group, the page's `findPeople` finds the others. */
-const MAX_LOADED_MEMBERS = 200
+/** @typedef {import('../types.js').Conversation} Conversation */
+
 const MAX_SUGGESTIONS = 6
+/** Stands for `@channel` among the suggested users. No user has this ID. */
+const ALL = '\0'
 /** An `@` that is not part of an address, and the text from there to the caret. */
 const MENTION_PREFIX = lookbehind('(?<![\\w./])[@＠]((?:[^\\s@＠][^\\n@＠]{0,39})?)$')
 
@@ -21,38 +25,42 @@ export class Mentions {
   #id = `mentions-${++count}`
   /** What follows the `@`, while there are suggestions to make. @type {string | undefined} */
   #text
-  /** @type {{ conversation: string, users: string[], more: boolean } | undefined} */
-  #members
+  /** @type {Conversation | undefined} */
+  #row
   /** @type {string[]} */
   #suggested = []
   /** The suggestion selected with the arrow keys. */
   #active = ''
   #finder
+  #roster
   #context
   #input
   #onChoose
 
   /**
    * @param {import('./context.js').Context} context @param {HTMLTextAreaElement} input
-   * @param {(user: string, name: string) => void} onChoose the name was put into the field
+   * @param {import('./roster.js').Roster} roster
+   * @param {(person?: import('./typed.js').Person) => void} onChoose a name, or `@channel`, was put into the field
    */
-  constructor(context, input, onChoose) {
+  constructor(context, input, roster, onChoose) {
     this.#context = context
     this.#input = input
     this.#onChoose = onChoose
+    this.#roster = roster
     this.#finder = new PeopleSearch(context)
     input.ariaAutoComplete = 'list'
     for (const type of ['blur', 'pointerdown']) input.addEventListener(type, () => this.close())
   }
 
-  /** Call it after each input. @param {import('../types.js').Conversation | undefined} conversation */
+  /** Call it after each input. @param {Conversation | undefined} conversation */
   onInput(conversation) {
     const text = this.#beforeCaret()
     if (!conversation || text === undefined) return this.close()
     const isNew = this.#text === undefined
     this.#text = text
     this.#active = ''
-    if (isNew) this.#loadMembers(conversation.id)
+    this.#row = conversation
+    if (isNew) this.#roster.load(conversation)
     this.#finder.users = []
     this.#finder.find(text.trim(), conversation.id)
   }
@@ -84,6 +92,7 @@ export class Mentions {
     const context = this.#context
     const matching = this.#matching()
     const users = matching.slice(0, MAX_SUGGESTIONS)
+    if (this.#matchesAll()) users.push(ALL)
     this.#suggested = users
     const active = Math.max(0, users.indexOf(this.#active))
     for (const [name, id] of [
@@ -103,7 +112,7 @@ export class Mentions {
           'aria-selected': String(at === active),
           onclick: () => this.#choose(user),
         },
-        ...drawPerson(context, this.#id, user, context.listedId(user)),
+        ...(user === ALL ? this.#drawAll() : drawPerson(context, this.#id, user, context.listedId(user))),
       ),
     )
     return (
@@ -120,7 +129,7 @@ export class Mentions {
         },
         ...options,
         // A list box may have only options.
-        matching.length > users.length &&
+        matching.length > MAX_SUGGESTIONS &&
           h('small', { class: 'aside', 'aria-hidden': 'true' }, context.say('morePeople')),
       )
     )
@@ -131,37 +140,39 @@ export class Mentions {
     return MENTION_PREFIX.exec(value.slice(Math.max(0, selectionEnd - 64), selectionEnd))?.[1]
   }
 
+  #matchesAll() {
+    const text = this.#text?.toLowerCase()
+    if (text === undefined || !hasFocus(this.#input)) return false
+    return mayMentionAll(this.#context, this.#row) && EVERYBODY.some((word) => word.startsWith(text))
+  }
+
+  #drawAll() {
+    const note = h('small', {}, this.#context.say('everybody'))
+    return [
+      h('span', { class: 'portrait everybody' }, icon('megaphone')),
+      h('span', { class: 'who' }, h('span', {}, `@${EVERYBODY[0]}`), ' ', note),
+    ]
+  }
+
   #matching() {
-    if (this.#text === undefined || !this.#members || !hasFocus(this.#input)) return []
-    const { client, nameOf } = this.#context
-    const [text, { users, more }] = [normalize(this.#text), this.#members]
+    if (this.#text === undefined || !this.#row || !hasFocus(this.#input)) return []
+    const { client, bareNameOf } = this.#context
+    const [text, { users, more }] = [normalize(this.#text), this.#roster.of(this.#row)]
     // Match Latin text at word starts, and other text anywhere, since some scripts have no spaces.
     const start = /^[a-z]/.test(text) ? ' ' : ''
     const matches = (/** @type {string} */ user) =>
-      normalize(` ${nameOf(user)}\n ${user}`).includes(start + text)
+      normalize(` ${bareNameOf(user)}\n ${user}`).includes(start + text)
     const found = text.endsWith(' ') ? [] : this.#finder.users.filter((user) => more || users.includes(user))
     return [...new Set([...users.filter(matches), ...found])].filter((user) => user !== client.user)
   }
 
-  /** @param {string} conversation */
-  async #loadMembers(conversation) {
-    const { client, changed } = this.#context
-    if (this.#members?.conversation !== conversation) this.#members = { conversation, users: [], more: false }
-    const members = this.#members
-    /** @type {{ members: import('../types.js').Member[], more: boolean } | undefined} */
-    const page = await client
-      .request('members', { conversation, limit: MAX_LOADED_MEMBERS })
-      .catch(() => undefined)
-    if (page) Object.assign(members, { users: page.members.map(({ user }) => user), more: page.more })
-    changed()
-  }
-
   /** @param {string} user */
   #choose(user) {
-    const [name, text, end] = [this.#context.nameOf(user), this.#beforeCaret(), this.#input.selectionEnd]
+    const name = user === ALL ? EVERYBODY[0] : this.#context.bareNameOf(user)
+    const [text, end] = [this.#beforeCaret(), this.#input.selectionEnd]
     this.close()
     if (text === undefined) return
     this.#input.setRangeText(`@${name} `, end - text.length - 1, end, 'end')
-    this.#onChoose(user, name)
+    this.#onChoose(user === ALL ? undefined : [user, name])
   }
 }

@@ -22,7 +22,7 @@ export const MESSAGE_STYLE = `
   flex-direction: row-reverse;
 }
 
-.portrayed :is(.line, .below) {
+.portrayed :is(.line, .below, .waiting) {
   padding-inline-start: 36px;
 }
 
@@ -107,7 +107,7 @@ export const MESSAGE_STYLE = `
 }
 
 .row[data-chosen] .bubble,
-.row:focus-visible .bubble {
+.row:focus-visible :is(.bubble, .change) {
   outline: 2px solid var(--_accent);
   outline-offset: 2px;
 }
@@ -116,6 +116,43 @@ export const MESSAGE_STYLE = `
   display: block;
   font-size: 0.87em;
   font-weight: 600;
+}
+
+.origin {
+  display: flex;
+  gap: 4px;
+  align-items: center;
+  font-size: 0.87em;
+  font-style: italic;
+}
+
+.change {
+  color: var(--_ink-3);
+  font-size: 0.87em;
+  text-align: center;
+  overflow-wrap: anywhere;
+}
+
+.change .when {
+  font-size: 0.85em;
+  white-space: nowrap;
+}
+
+.withdrawn .text {
+  text-decoration: line-through;
+}
+
+.waiting {
+  color: var(--_ink-2);
+  font-size: 0.87em;
+}
+
+.waiting .text-button {
+  font-size: 1em;
+}
+
+.mine .waiting {
+  text-align: var(--_end);
 }
 
 .system .line {

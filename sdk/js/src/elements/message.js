@@ -4,7 +4,7 @@ import { localFiles } from '../local-files.js'
 import { actionsFor, pageActionsFor, reactionsFor } from './actions.js'
 import { drawSources, reactionsOf, statusOf } from './assistant.js'
 import { AttachmentsView } from './attached.js'
-import { button, iconButton } from './controls.js'
+import { button, copy, iconButton } from './controls.js'
 import { isolate } from './direction.js'
 import { dots, drawing, hasFocus, icon } from './dom.js'
 import { errorOf, reasonText } from './error-words.js'
@@ -13,7 +13,7 @@ import { summaryOf } from './file-words.js'
 import { linkify } from './links.js'
 import { drawMarkdown } from './markdown.js'
 import { openMenu } from './menu.js'
-import { drawAvatar } from './portrait.js'
+import { drawAvatar, drawName } from './portrait.js'
 import { h, render } from './render.js'
 import { timeOf } from './time.js'
 
@@ -67,10 +67,12 @@ function sendErrorText(say, message) {
     : say(KNOWN_ERRORS.find((known) => known === code) ?? 'refused', { code })
 }
 
-/** The label of the link to a message's thread; empty if it has none. @param {Say} say @param {Message} message */
-function threadOf(say, { thread, reply_count: n }) {
+/** The label of the link to a message's thread; empty if it has none. @param {Say} say @param {Message} message @param {RowModel} model */
+function threadOf(say, { thread, reply_count: n }, { hasDraft }) {
   if (thread) return say('inThread')
-  return n ? say(n === 1 ? 'oneReply' : 'replies', { n }) : ''
+  return [n && say(n === 1 ? 'oneReply' : 'replies', { n }), hasDraft && say('threadDraft')]
+    .filter(Boolean)
+    .join(' · ')
 }
 
 /** @param {string} text @param {string} [kind] @param {string} [part] */
@@ -154,7 +156,7 @@ export class MessageRow {
     const { system } = message
     const hasAvatar = model.showsSender && !mine && !system
     const kind = system ? 'system' : mine ? 'own' : 'other'
-    const thread = model.linksToThread && threadOf(say, message)
+    const thread = model.linksToThread && threadOf(say, message, model)
     for (const [name, isOn] of Object.entries({
       mine,
       theirs: !mine,
@@ -164,6 +166,7 @@ export class MessageRow {
       highlighted,
       portrayed: hasAvatar,
       unsent: message.error || message.limited,
+      withdrawn: model.waiting.some(({ label }) => label === 'waitingRecall'),
     }))
       node.classList.toggle(name, Boolean(isOn))
     node.part.value = `message ${kind}${highlighted ? ' highlighted' : ''}`
@@ -183,7 +186,7 @@ export class MessageRow {
         'div',
         { class: 'line' },
         hasAvatar && first && drawAvatar(context, node, context.personOf(message.sender), 'person-avatar'),
-        this.#bubble(kind),
+        model.change ? this.#changeLine() : this.#bubble(kind),
         model.stored && h('div', { class: 'spot' }, this.#actionBar()),
       ),
       h(
@@ -205,6 +208,7 @@ export class MessageRow {
         model.may.regenerate && model.isNewest && pill('regenerate', 'again', say('regenerate'), regenerate),
       ),
       message.error ? this.#sendError() : message.limited && this.#limitNotice(message.limited),
+      model.waiting.length && h('div', { class: 'waiting', part: 'waiting' }, ...this.#waitingNotices()),
       gapDivider(model.missingAfter),
     ])
     if (hadFocus && !hasFocus(node)) node.focus({ preventScroll: true })
@@ -218,7 +222,9 @@ export class MessageRow {
   #accessibleName(thread) {
     const [context, { message, model }] = [this.#context, this]
     const { say } = context
+    if (model.change) return `${model.change} ${timeOf(context, message)}`
     const details = [
+      model.author && say('forwardedFrom', { name: model.author }),
       bodyOf(say, message) && summaryOf(say, message.files),
       timeOf(context, message),
       message.system && say('system'),
@@ -227,6 +233,7 @@ export class MessageRow {
       model.pinned && say('pinned'),
       model.edited && say('edited'),
       message.error ? sendErrorText(say, message) : model.tick && say(model.tick),
+      ...model.waiting.map(({ label }) => say(label)),
       model.quote?.name && say('answers', { name: model.quote.name }),
       thread,
       ...reactionsOf(message).map(({ text, count }) => `${text} ${count}`),
@@ -234,6 +241,24 @@ export class MessageRow {
     return say('said', {
       name: model.name,
       body: `${isolate(textOf(context, message))} ${details.filter(Boolean).join(', ')}`,
+    })
+  }
+
+  #changeLine() {
+    const time = h('span', { class: 'when', part: 'time', dir: 'auto' }, timeOf(this.#context, this.message))
+    return h('p', { class: 'change', part: 'change' }, this.model.change, ' ', time)
+  }
+
+  #waitingNotices() {
+    const [{ client, say }, { message, model }] = [this.#context, this]
+    return model.waiting.map(({ place, label }) => {
+      const cancel = () => this.#pane.attempt(client.discard({ ...message, place }))
+      return h(
+        'p',
+        { key: String(place) },
+        say(label),
+        button(say('cancel'), cancel, { class: 'text-button', part: 'discard' }),
+      )
     })
   }
 
@@ -253,7 +278,8 @@ export class MessageRow {
     const status = statusOf(say, message)
     if (status) this.#dots ??= dots()
     const modifiers = `${custom ? ' custom' : ''}${mentions.some(({ isMe }) => isMe) ? ' mentioned' : ''}`
-    const textClasses = `text${blocks ? ' markdown' : ''}${message.streaming && message.body ? ' growing' : ''}${model.format === 'pending' ? ' pending' : ''}`
+    const textClasses = `text${blocks ? ' markdown' : ''}${blocks?.length === 1 && context.writesMarkdown ? ' single' : ''}${message.streaming && message.body ? ' growing' : ''}${model.format === 'pending' ? ' pending' : ''}`
+    const namesake = context.namesakeId(message.sender)
     const jump = () => this.#pane.jump(message.reply_to ?? 0)
     return h(
       'div',
@@ -261,8 +287,16 @@ export class MessageRow {
       h(
         'span',
         { class: model.first && model.showsSender && !model.mine ? 'sender' : 'hidden-text' },
-        `${model.name} `,
+        drawName(context, message.sender, namesake && `(${isolate(namesake)}) `),
+        ' ',
       ),
+      model.author &&
+        h(
+          'p',
+          { class: 'origin', part: 'forwarded' },
+          icon('forward', 14),
+          say('forwardedFrom', { name: model.author }),
+        ),
       quote &&
         h(
           'button',
@@ -385,6 +419,9 @@ export class MessageRow {
         message.body !== undefined &&
         button(say('edit'), () => pane.rewrite(message), action('rewrite')),
       model.may.write && button(say('resend'), () => pane.resend(message), action('resend')),
+      !model.may.write &&
+        message.body &&
+        button(say('copyText'), () => pane.attempt(copy(message.body ?? '')), action('copy')),
       button(say('discard'), () => pane.attempt(client.discard(message)), action('discard')),
     )
   }

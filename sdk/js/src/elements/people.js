@@ -43,7 +43,10 @@ export class PeopleSearch {
       const others = all.filter(({ user }) => user && user !== context.client.user)
       const found = others.slice(0, MAX_RESULTS)
       this.hasMore = others.length > MAX_RESULTS
-      for (const { user, name } of found) if (name) context.foundNames.set(user, name)
+      for (const { user, name, kind } of found) {
+        if (name) context.foundNames.set(user, name)
+        if (kind) context.foundKinds.set(user, kind)
+      }
       this.users = [...new Set(found.map(({ user }) => user))]
       this.failure = ''
     } catch (error) {
@@ -65,8 +68,9 @@ export class PeopleSearch {
  * A search field with its results. The caller must insert it into the document immediately.
  * @param {Context} context
  * @param {Set<string> | ((user: string) => void)} choice collects several people, or takes one
+ * @param {(user: string) => boolean} [isOffered] is asked at each redraw
  */
-export function peoplePicker(context, choice) {
+export function peoplePicker(context, choice, isOffered = () => true) {
   const { say, nameOf, changed } = context
   const finder = new PeopleSearch(context)
   const input = el('input', { class: 'field', role: 'searchbox', autocomplete: 'off', dir: 'auto' })
@@ -106,13 +110,15 @@ export function peoplePicker(context, choice) {
   input.onkeydown = (event) => {
     if (event.key !== 'Enter' || isComposing(event)) return
     event.preventDefault()
-    if (finder.isBusy || !finder.users.length) return
+    const first = finder.users.find(isOffered)
+    if (finder.isBusy || !first) return
     input.select()
-    pick(finder.users[0])()
+    pick(first)()
   }
   finder.find('')
   context.keepDrawn(element, () => {
-    const { users, failure, isBusy, hasMore } = finder
+    const { failure, isBusy, hasMore } = finder
+    const users = finder.users.filter(isOffered)
     const none = isBusy ? say('searching') : input.value && say('nobodyFound')
     const status = users.length ? hasMore && say('morePeople') : none
     render(element, [

@@ -107,6 +107,8 @@ export function loadImage(image, watch, onSettled) {
   })
   image.onload = () => {
     stop()
+    image.classList.add('loaded')
+    image.style.setProperty('--_ratio', String(image.naturalWidth / image.naturalHeight || 1))
     onSettled(true)
   }
   image.onerror = () => {

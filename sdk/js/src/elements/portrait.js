@@ -30,8 +30,25 @@ export function drawAvatar(context, slotKey, subject, part = 'avatar') {
   )
 }
 
+/**
+ * A user's name. The mark of a guest or bot stays visible, however long the name is.
+ * @param {Context} context @param {string} user @param {string} [prefix]
+ */
+export function drawName({ say, kindOf, bareNameOf }, user, prefix = '') {
+  const [name, kind] = [prefix + bareNameOf(user), kindOf(user)]
+  if (!kind) return name
+  const mark = h('span', { class: 'kind', part: `kind ${kind}` }, say(kind === 'bot' ? 'bot' : 'guest'))
+  return h('span', { class: 'named' }, h('span', {}, name), ' ', mark)
+}
+
 /** A user's picture and name, for a row of a list. @param {Context} context @param {string} list @param {string} user @param {string | false} [note] */
 export const drawPerson = (context, list, user, note) => [
   drawAvatar(context, `${list} ${user}`, context.personOf(user), 'person-avatar'),
-  h('span', { class: 'who' }, h('span', {}, context.nameOf(user)), note && ' ', note && h('small', {}, note)),
+  h(
+    'span',
+    { class: 'who' },
+    h('span', {}, drawName(context, user)),
+    note && ' ',
+    note && h('small', {}, note),
+  ),
 ]

@@ -1,6 +1,6 @@
 // Read tracking for a pane: positions the "New messages" divider, and marks messages as read once they were visible.
 
-import { counts } from '../items.js'
+import { alerts, counts } from '../items.js'
 import { find } from '../list.js'
 import { isShown } from './dom.js'
 import { newestReadable } from './quote.js'
@@ -48,7 +48,7 @@ export class ReadTracker {
   #client
   #end
   #view
-  #frame
+  #host
 
   /**
    * @param {import('./context.js').Context} context
@@ -59,15 +59,18 @@ export class ReadTracker {
     this.#client = context.client
     this.#end = end
     this.#view = view
-    this.#frame = context.host.frame
+    this.#host = context.host
     const observer = new IntersectionObserver((entries) => {
       this.#isInView = entries[entries.length - 1].isIntersecting
       this.scheduleMarkRead()
     })
     observer.observe(end)
-    document.addEventListener('visibilitychange', this.scheduleMarkRead)
+    const listeners = new AbortController()
+    const { signal } = listeners
+    document.addEventListener('visibilitychange', this.scheduleMarkRead, { signal })
+    for (const type of ['focus', 'blur']) addEventListener(type, this.scheduleMarkRead, { signal })
     context.onClose(() => {
-      document.removeEventListener('visibilitychange', this.scheduleMarkRead)
+      listeners.abort()
       observer.disconnect()
       clearTimeout(this.#timer)
     })
@@ -90,7 +93,7 @@ export class ReadTracker {
     this.#tail = row?.tail
     if (!row || row.tail === previousTail || this.isPaused) return false
     if (previousTail === undefined) this.#wasMarkedUnread = Boolean(row.marked_unread)
-    if (!row.unread) return previousTail === undefined && this.#wasMarkedUnread
+    if (!row.unread && !row.mentions) return previousTail === undefined && this.#wasMarkedUnread
     const [next] = messagesAfter(value, previousTail ?? row.tail)
     const isMissed = !next || next.at_ms - device.tokens.ahead_ms < this.#presentSince
     if (isAtEnd ? isMissed : row.read >= (previousTail ?? 0)) this.divider = row.read
@@ -110,7 +113,7 @@ export class ReadTracker {
     this.#timer = setTimeout(() => {
       this.#pendingSeq = undefined
       // No event tells when a style or a dialog stops hiding the element.
-      const isCovered = [this.#frame, document].some((root) => root.querySelector('[part=dialog]'))
+      const isCovered = [this.#host.frame, document].some((root) => root.querySelector('[part=dialog]'))
       if (isCovered || !isShown(this.#end.parentElement ?? this.#end) || !this.#nextReadPosition())
         return this.scheduleMarkRead()
       this.#wasMarkedUnread = false
@@ -119,14 +122,16 @@ export class ReadTracker {
   }
 
   get #isVisible() {
-    return this.#isInView && document.visibilityState === 'visible'
+    // A team's page notifies while it has no focus, and reading would remove the notification.
+    const isAttended = !this.#host.hasChannels || document.hasFocus()
+    return this.#isInView && document.visibilityState === 'visible' && isAttended
   }
 
   /** @returns {import('../roost.js').Place | undefined} */
   #nextReadPosition() {
     const view = this.#isVisible && !this.isPaused ? this.#view() : undefined
     const row = view?.history.conversation
-    if (!view || !row) return undefined
+    if (!view || !row || row.preview) return undefined
     const { user } = this.#client
     const newest = newestReadable(view.messages, user, row.read)
     if (!view.thread)
@@ -141,7 +146,7 @@ export class ReadTracker {
     const outside = unread.findIndex(
       (message) =>
         message.seq > newest.seq ||
-        ((message.thread ?? message.seq) !== view.thread && counts(message, user)),
+        ((message.thread ?? message.seq) !== view.thread && (counts(message, user) || alerts(message, user))),
     )
     return unread[(outside < 0 ? unread.length : outside) - 1]
   }

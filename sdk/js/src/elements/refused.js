@@ -1,4 +1,4 @@
-// Shows an edit, recall or reaction that the server refused and that is still in the outbox. An edit that lost to
+// Shows a write other than a message that the server refused and that is still in the outbox. An edit that lost to
 // another can replace it.
 
 import { button } from './controls.js'
@@ -18,7 +18,7 @@ export function drawRefused(context, pane, messages, attempt) {
     ({ operation, error, conversation, fields }) =>
       operation &&
       error &&
-      conversation === pane.row?.id &&
+      conversation === pane.conversation &&
       (!pane.thread || findBySeq(messages, fields?.seq ?? 0)),
   )
   if (!entry) return undefined

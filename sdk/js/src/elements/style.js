@@ -179,6 +179,29 @@ svg {
   white-space: nowrap;
 }
 
+.named {
+  display: inline-flex;
+  gap: 0.4em;
+  align-items: baseline;
+  max-width: 100%;
+}
+
+.named > :first-child {
+  min-width: 0;
+  overflow: hidden;
+  text-overflow: ellipsis;
+}
+
+.kind {
+  flex: none;
+  padding: 0 5px;
+  border: 1px solid;
+  border-radius: 4px;
+  font-size: 0.74em;
+  font-weight: 600;
+  line-height: 1.4;
+}
+
 .portrait {
   position: relative;
   display: grid;

@@ -6,7 +6,9 @@ import { openDetails } from './details.js'
 import { isolate } from './direction.js'
 import { dots, el, hasFocus, icon, isTouch, watchFocus } from './dom.js'
 import { Draft } from './draft.js'
+import { FORWARDED, hasWholeHistory } from './facts.js'
 import { onFilesDropped, onFilesPasted } from './file-input.js'
+import { drawJoin } from './join.js'
 import { drawPins } from './pins.js'
 import { findBySeq } from './quote.js'
 import { isLoadedAfter, messagesAfter, ReadTracker } from './reading.js'
@@ -43,9 +45,11 @@ export class ChatPane {
   #draft
   /**
    * The state of the access check for a conversation that is not in the user's list.
-   * @type {'asked' | 'refused' | undefined}
+   * @type {'asked' | 'previewed' | 'refused' | undefined}
    */
   #access
+  /** The row as it was while the user was a member. @type {import('../types.js').Conversation | undefined} */
+  #formerRow
   /** Whether the user has scrolled down from the first unread message. Jumping past it marks nothing as read. */
   #isScrollingThroughUnread = false
   #sawFirstUnread = false
@@ -96,7 +100,9 @@ export class ChatPane {
       leave: chat.closeThread,
       lastOwn: () =>
         may(this.row, 'edit')
-          ? this.#transcript.messages.filter((message) => mayChange(message, client.user)).pop()
+          ? this.#transcript.messages
+              .filter((message) => mayChange(message, client.user) && !message.data?.[FORWARDED])
+              .pop()
           : undefined,
       find: (seq) => this.find(seq),
     })
@@ -122,9 +128,10 @@ export class ChatPane {
         this.#transcript,
         this.row?.read ?? 0,
       ]
-      // Unsent messages come last, and may fill the pane.
+      // Unsent messages come last, and may fill the pane. Quiet replies have no row, and are read with the rest.
+      const reached = this.thread ? messages : (source?.value ?? [])
       if (this.#newestButton.hidden)
-        return first?.place ? undefined : { history, messages, thread: this.thread }
+        return first?.place ? undefined : { history, messages: reached, thread: this.thread }
       if (!this.thread && first && source && isLoadedAfter(source, read))
         this.#sawFirstUnread ||= first.seq <= (messagesAfter(messages, read)[0]?.seq ?? 0)
       return last && this.#isScrollingThroughUnread
@@ -166,14 +173,16 @@ export class ChatPane {
       client.conversations.subscribe(changed),
       client.online.subscribe(changed),
     )
-    if (client.outbox) this.#context.onClose(client.outbox.subscribe(changed))
   }
 
   /** @returns {import('./actions.js').PaneCallbacks} */
   #rowCallbacks() {
     const chat = this.#chat
     return {
-      answer: (message) => this.#composer.replyTo(message),
+      answer: (message) => {
+        const pane = message.thread && !this.thread ? this.#paneFor(message) : this
+        pane.#composer.replyTo(message)
+      },
       edit: (message) => this.#composer.edit(message),
       rewrite: (message) => this.#retry(message, () => this.#paneFor(message).#composer.restore(message)),
       resend: (message) =>
@@ -216,6 +225,11 @@ export class ChatPane {
     return this.#transcript.source?.conversation
   }
 
+  /** The conversation's ID, also if the user is not a member. */
+  get conversation() {
+    return this.row?.id ?? this.#target?.conversation
+  }
+
   /** The other user, if `{ to }` names this conversation. */
   get #peer() {
     return this.row && isPair(this.row) ? this.row.with : undefined
@@ -242,7 +256,7 @@ export class ChatPane {
     if (isSame && thread === this.thread) return false
     this.#target = target
     this.thread = thread
-    this.#access = this.#draft = undefined
+    this.#access = this.#draft = this.#formerRow = undefined
     this.#clearHighlightAndError()
     this.#readTracker.reset()
     this.#isScrollingThroughUnread = this.#sawFirstUnread = false
@@ -286,7 +300,7 @@ export class ChatPane {
     this.#transcript.showNewest()
   }
 
-  /** Shows a message of this conversation, however old it is. @param {number} seq @param {boolean} takesFocus */
+  /** Shows a message of this conversation, however old it is. @param {number} seq @param {boolean} takesFocus @returns {Promise<boolean>} */
   async jumpTo(seq, takesFocus) {
     const { client, say } = this.#context
     const target = this.#target
@@ -294,14 +308,19 @@ export class ChatPane {
     const isCurrent = this.#transcript.startNavigation('jump')
     this.#isScrollingThroughUnread = this.#sawFirstUnread = false
     const isUnknown = () =>
-      !this.row && (target.to ? client.status.value.state !== 'online' : this.#access !== 'refused')
+      target.to
+        ? !this.row && client.status.value.state !== 'online'
+        : !this.#isMember && this.#access !== 'refused' && this.#access !== 'previewed'
     while (isCurrent() && isUnknown())
       await new Promise((resolve) => this.#pendingJumps.push(() => resolve(0)))
     if (!isCurrent()) return false
     const isShown = Boolean(this.row) && (await this.#transcript.jumpTo(seq, takesFocus, isCurrent))
+    const root = isShown ? undefined : this.#transcript.omitted(seq)?.thread
+    if (root && isCurrent()) await this.#transcript.jumpTo(root, false, isCurrent)
     if (!isCurrent()) return false
     this.#transcript.startNavigation()
     this.#readTracker.scheduleMarkRead()
+    if (root) return this.#chat.openThread(root).jumpTo(seq, takesFocus)
     if (!isShown && this.row) this.#failure.textContent = say('absent')
     return isShown
   }
@@ -318,18 +337,22 @@ export class ChatPane {
     const draft = this.#openDraft(target)
     const other = row?.with ?? target.to
     const names = { title: context.subjectOf(row, other).title, name: nameOf(client.user) }
-    const readOnly = this.#composer.isEditing ? '' : whyReadOnly(context, row)
+    const readOnly = this.#whyReadOnly()
+    const isJoinable = row?.preview && !row.terms?.archived
+    const attempt = (/** @type {Promise<unknown>} */ action) => this.#attempt(action)
     this.#composer.element.hidden = this.#access === 'refused' || Boolean(readOnly)
     if (this.#composer.element.hidden) this.#composer.stopRecording()
     render(this.element, [
-      this.#header.draw(row, other, { isThread: Boolean(thread), isSearching }),
+      this.#header.draw(row ?? this.#lostRow, other, { isThread: Boolean(thread), isSearching }),
       !thread && drawPins(context, this),
       this.#lacksEarlier && h('p', { class: 'aside partial', role: 'status' }, say('earlierOffline')),
       h('div', { class: 'scene' }, this.#transcript.element, this.#empty, this.#newestButton),
       this.#end,
       this.#failure,
-      drawRefused(context, this, this.#transcript.messages, (action) => this.#attempt(action)),
-      readOnly && h('p', { class: 'read-only', part: 'read-only', role: 'status' }, readOnly),
+      drawRefused(context, this, this.#transcript.messages, attempt),
+      isJoinable
+        ? drawJoin(context, row, attempt)
+        : readOnly && h('p', { class: 'read-only', part: 'read-only', role: 'status' }, readOnly),
       this.#composer.element,
     ])
     this.#composer.draw(
@@ -348,6 +371,42 @@ export class ChatPane {
     this.#resumeJumps()
   }
 
+  get #isMember() {
+    return Boolean(this.row && !this.row.preview)
+  }
+
+  /** What the header shows of a conversation that the user has lost. @returns {import('../types.js').Conversation | undefined} */
+  get #lostRow() {
+    const row = this.#formerRow ?? this.#context.listed().find(({ id }) => id === this.#target?.conversation)
+    return row && { ...row, may: [], member_count: undefined, preview: true }
+  }
+
+  /** Why there is no composer; empty if there is one, or if the empty pane says why. */
+  #whyReadOnly() {
+    const [context, { row }] = [this.#context, this]
+    if (this.#access === 'refused')
+      return this.#transcript.source?.value.length ? context.say('noLongerMember') : ''
+    return this.#composer.isEditing && !row?.preview ? '' : whyReadOnly(context, row)
+  }
+
+  /** What a pane without messages says. @param {Target} target @returns {import('./words.js').Key} */
+  #emptyLabel(target) {
+    const { row, thread } = this
+    if (this.#access === 'refused') return this.#formerRow ? 'noLongerMember' : 'notMember'
+    const isOnline = this.#context.client.status.value.state === 'online'
+    if (row ? this.#transcript.source?.more : !target.to || !isOnline) return 'loading'
+    if (row?.preview && !row.readable) return 'joinToRead'
+    if (thread && this.find(thread) === null) return 'absent'
+    if (!thread && this.#missingCount) return this.#missingCount === 1 ? 'gone' : 'goneMany'
+    return may(row, 'write') ? 'nothing' : 'noMessages'
+  }
+
+  /** How many messages an empty conversation once had. */
+  get #missingCount() {
+    const { row } = this
+    return row && hasWholeHistory(row) ? Math.max(0, row.tail - (row.cleared_to ?? 0)) : 0
+  }
+
   /** Whether earlier messages are not stored, and no node can be reached. */
   get #lacksEarlier() {
     const isStored = !this.thread && (this.row?.from ?? 1) <= 1
@@ -356,17 +415,14 @@ export class ChatPane {
 
   /** @param {Target} target @param {{ title: string }} names */
   #drawMessages(target, names) {
-    const { client, say, nameOf } = this.#context
+    const { say, nameOf } = this.#context
     const { row, thread } = this
     this.#transcript.draw()
-    const { element: log, messages, source } = this.#transcript
+    const { element: log, messages } = this.#transcript
     const isRefused = this.#access === 'refused'
-    const isLoading = row ? source?.more : !target.to || client.status.value.state !== 'online'
     this.#empty.hidden = messages.length > 0
     this.#empty.role = isRefused ? 'alert' : null
-    const emptyLabel =
-      thread && this.find(thread) === null ? 'absent' : may(row, 'write') ? 'nothing' : 'noMessages'
-    render(this.#empty, [say(isRefused ? 'notMember' : isLoading ? 'loading' : emptyLabel)])
+    render(this.#empty, [!messages.length && say(this.#emptyLabel(target), { n: this.#missingCount })])
     const typists = (row?.typing ?? []).map(nameOf).map(isolate).join(', ')
     this.#typing.classList.toggle('nobody', !typists)
     if (typists) this.#typist.textContent = say('typing', { name: typists })
@@ -421,7 +477,7 @@ export class ChatPane {
     this.#readTracker.divider = seq - 1
     this.#draft?.set({ unreadFrom: seq })
     this.#context.changed()
-    this.#attempt(this.#context.client.arrange(this.row.id, { unread: true }))
+    this.#attempt(this.#context.client.markUnread({ conversation: this.row.id, seq }))
   }
 
   #resumeJumps() {
@@ -430,17 +486,21 @@ export class ChatPane {
 
   /**
    * Asks the server about a conversation that is not in the list: it may not be synced yet, or the user may not be a
-   * member.
+   * member. Then it is previewed if it is listed.
    */
   #checkAccess() {
     const { client, changed } = this.#context
     const target = this.#target
-    if (this.row) this.#access = undefined
-    if (this.row || this.#access || !target?.conversation) return
+    if (this.#isMember) [this.#access, this.#formerRow] = [undefined, this.row]
+    // The conversation's pane has asked.
+    else if (this.thread && this.row) this.#access = 'previewed'
+    if (this.#isMember || this.#access || !target?.conversation) return
     this.#access = 'asked'
-    client.conversation(target.conversation).catch(() => {
+    const { conversation } = target
+    client.conversation(conversation).catch(async () => {
+      const listing = await client.preview(conversation).catch(() => undefined)
       if (target !== this.#target) return
-      this.#access = 'refused'
+      this.#access = listing ? 'previewed' : 'refused'
       changed()
     })
   }
@@ -475,7 +535,7 @@ export class ChatPane {
   }
 
   /**
-   * The pane in which to rewrite a refused message. A thread accepts no replies once its root is gone.
+   * The pane in which to answer or rewrite a message. A thread accepts no replies once its root is gone.
    * @param {Message} message @returns {ChatPane}
    */
   #paneFor({ thread }) {

@@ -7,6 +7,7 @@
 
 /** The longest possible day, with a daylight saving change. */
 const DAY = 25 * 3_600_000
+const DAY_CHECK_MS = 3_000
 
 /** @param {Dated} a @param {Dated} b */
 export const sameDay = (a, b) =>
@@ -19,6 +20,19 @@ export function dayOf({ say, locale }, { at_ms }) {
   today.setDate(today.getDate() - 1)
   if (date.toDateString() === today.toDateString()) return say('yesterday')
   return date.toLocaleDateString(locale, { dateStyle: 'long' })
+}
+
+/** Calls `listener` when the date has changed, until the returned function is called. @param {() => void} listener */
+export function onNewDay(listener) {
+  let day = new Date().toDateString()
+  const check = () => {
+    const before = day
+    day = new Date().toDateString()
+    if (day !== before) listener()
+  }
+  // A timer set for midnight would be late after the device has slept.
+  const timer = setInterval(check, DAY_CHECK_MS)
+  return () => clearInterval(timer)
 }
 
 /**

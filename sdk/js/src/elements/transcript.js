@@ -1,7 +1,7 @@
 // Connects a pane's virtualized list (log.js) to its message source: the newest messages, those around a given one, or
 // a thread. It handles paging, and switches sources for jumps.
 
-import { counts } from '../items.js'
+import { alerts, counts } from '../items.js'
 import { el } from './dom.js'
 import { rowModelOf } from './facts.js'
 import { VirtualList } from './log.js'
@@ -10,6 +10,7 @@ import { MessageRow } from './message.js'
 import { findBySeq, QuoteCache } from './quote.js'
 import { isLoadedAfter, messagesAfter } from './reading.js'
 import { isStored } from './rights.js'
+import { ShownMessages } from './shown.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
@@ -53,6 +54,7 @@ export class Transcript {
   #context
   #callbacks
   #quoteCache
+  #shown
 
   /**
    * @param {import('./context.js').Context} context
@@ -67,6 +69,7 @@ export class Transcript {
     const { client } = context
     this.#context = context
     this.#callbacks = callbacks
+    this.#shown = new ShownMessages(context)
     this.#quoteCache = new QuoteCache(
       (conversation, seq) => client.message(conversation, seq),
       context.changed,
@@ -90,6 +93,7 @@ export class Transcript {
     onLongPress(this.element, (path) => {
       for (const node of path) if (node instanceof Node && node.isConnected) this.#rows.get(node)?.openMenu()
     })
+    this.element.addEventListener('click', (event) => this.#offerLink(event))
     for (const event of /** @type {const} */ (['edit', 'recall', 'reaction']))
       context.onClose(
         client.on(event, (message) => this.#quoteCache.renew(message), {
@@ -127,22 +131,33 @@ export class Transcript {
 
   showNewest() {
     this.startNavigation()
-    if (this.#target && this.source?.moreNewer) this.#setSource(this.#subscribe(this.#target))
+    if (this.#target && this.source?.moreNewer)
+      this.#setSource(this.#subscribe(this.#target, { thread: this.#thread }))
     this.log.scrollToEnd()
     this.#context.changed()
   }
 
   /** @param {number} seq @param {boolean} takesFocus @param {() => boolean} isCurrent */
   async jumpTo(seq, takesFocus, isCurrent) {
+    // A thread's root is shown above its oldest reply.
+    const isRoot = seq === this.#thread
     this.draw()
-    if (!findBySeq(this.messages, seq))
-      await this.#showAround(seq, (source) => isCurrent() && Boolean(findBySeq(source.value, seq)))
+    if (!findBySeq(this.messages, seq) && !this.omitted(seq))
+      await this.#showAround(
+        seq,
+        (source) => isCurrent() && (isRoot || Boolean(findBySeq(source.value, seq))),
+      )
     if (!isCurrent()) return false
     this.highlightedSeq = seq
     this.draw()
     const message = findBySeq(this.messages, seq)
     if (message) this.log.scrollToItem(message, { takesFocus })
     return Boolean(message)
+  }
+
+  /** A loaded message that has no row here, such as a quiet reply. @param {number} seq */
+  omitted(seq) {
+    return findBySeq(this.#shown.omitted, seq)
   }
 
   /** Scrolls the "New messages" divider to the top, or as far as it goes. @param {Promise<unknown>} [dividerReady] resolves when its position is known */
@@ -184,14 +199,16 @@ export class Transcript {
     if (this.#reloadVisibleRange()) return
     const [source, divider] = [this.source, this.#callbacks.dividerSeq()]
     const root = this.#thread && !source?.more && this.find(this.#thread)
-    const messages = source?.value ?? []
+    this.#shown.update(source, Boolean(this.#thread))
+    const { messages } = this.#shown
     this.messages = root ? [root, ...messages] : messages
     const unread =
       source && divider !== undefined && isLoadedAfter(source, divider)
         ? messagesAfter(messages, divider)
         : []
+    const { user } = this.#context.client
     this.#firstUnreadSeq =
-      (unread.find((message) => counts(message, this.#context.client.user)) ?? unread[0])?.seq ?? 0
+      (unread.find((message) => counts(message, user) || alerts(message, user)) ?? unread[0])?.seq ?? 0
     this.log.show(this.messages, !source?.moreNewer)
   }
 
@@ -217,8 +234,10 @@ export class Transcript {
   /** @param {number} seq @param {(source: MessageSource) => boolean} shouldShow */
   async #showAround(seq, shouldShow) {
     if (!this.#target) return
-    const around = this.#subscribe(this.#target, { around: seq })
-    if (!around.source.value.length) await around.source.older().catch(() => {})
+    const around = this.#subscribe(this.#target, { around: seq, thread: this.#thread })
+    // A source that restarts while it loads, as when its user joins, drops the page.
+    for (let tries = 0; tries < 2 && !around.source.value.length; tries++)
+      await around.source.older().catch(() => {})
     if (shouldShow(around.source)) this.#setSource(around)
     else around.stop()
   }
@@ -244,6 +263,14 @@ export class Transcript {
     this.#context.changed()
   }
 
+  /** Lets the page open a link itself, such as one to a message. @param {MouseEvent} event */
+  #offerLink(event) {
+    const link = /** @type {Element} */ (event.target).closest('a.link')
+    if (!link || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return
+    if (!this.#context.host.emit('roost-link', { url: link.getAttribute('href') }, true))
+      event.preventDefault()
+  }
+
   #loadOlder() {
     const { source } = this
     // A source does not notify its listeners if the last page is empty.
@@ -261,7 +288,9 @@ export class Transcript {
       row,
       more,
       moreNewer,
-      isThread: Boolean(this.#thread),
+      thread: this.#thread,
+      isNew: Boolean(this.#target?.to),
+      omittedBetween: this.#shown.omittedBetween,
       find: (seq) => this.find(seq),
       highlighted: this.highlightedSeq,
       firstUnread: this.#firstUnreadSeq,

@@ -6,9 +6,11 @@ import { until } from '../cluster.js'
 import { bob, cluster, pageErrors } from '../embedding.js'
 import { testFeatures } from '../features.js'
 import { scenery } from '../scenery.js'
+import { testTeams } from '../teams.js'
 import { MARKDOWN, Visitor } from '../visitor.js'
 
 testFeatures(1)
+testTeams(1)
 
 const LANGUAGES = {
   en: ['Weekend hike', 'The view from the ridge, @Ann', 'Count me in!', 'What to bring', 'Water'],
