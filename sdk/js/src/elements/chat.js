@@ -7,6 +7,7 @@ import { CONTENT_STYLE } from './content-style.js'
 import { el, hasFocus, icon, isComposing, isShown } from './dom.js'
 import { assign, hostOf, RoostElement, reflect } from './element.js'
 import { MESSAGE_STYLE } from './message-style.js'
+import { Notifier } from './notifier.js'
 import { flush, schedule } from './page.js'
 import { SearchPanel } from './search-panel.js'
 import { SEARCH_STYLE } from './search-style.js'
@@ -19,20 +20,36 @@ import { ChatPane } from './talk.js'
  * @typedef {object} Annotation
  * @property {string} [label] a line above the message; consecutive messages with the same one share it
  * @property {string} [part] more part names for its bubble
+ * @typedef {object} ChatPlace where the user is. Without fields, it is the list
+ * @property {string} [conversation]
+ * @property {string} [to] the other user of a direct conversation, which has no ID before its first message
+ * @property {number} [thread] the `seq` of an open thread's root
+ * @property {number} [seq] the message to which a link or a search has led
+ * @property {true} [search] the search is shown, and no conversation
  * @typedef {object} State the element's state, which survives when its view is recreated
  * @property {Target} [target]
  * @property {boolean} isPending `target` was set and is not shown yet
+ * @property {ChatPlace} [wanted] what `go` was given, until it is shown
+ * @property {number} [seq] of the last jump
  * @property {string} user who opened `target`
  * @property {(message: Message) => Annotation | undefined} [annotate]
  */
 
 /** The parts of the built-in list that the page can style through the chat. */
 const LIST_PARTS =
-  'list-header, search-button, new-chat, new-group, conversation, selected, avatar, unread, dialog, people, person-avatar'
+  'list-header, search-button, new-chat, new-group, conversation, selected, avatar, unread, dialog, people, person-avatar, list-menu, go-to, browse, menu, menu-item'
 
 export class RoostChat extends RoostElement {
   /** @override */
-  static observedAttributes = [...RoostElement.observedAttributes, 'to', 'conversation', 'observe']
+  static observedAttributes = [
+    ...RoostElement.observedAttributes,
+    'to',
+    'conversation',
+    'observe',
+    'channels',
+    'shortcuts',
+    'notifies',
+  ]
 
   /** @type {State} */
   #state = { isPending: false, user: '' }
@@ -77,6 +94,21 @@ export class RoostChat extends RoostElement {
   /** The open conversation, whether an attribute, a list or `open` selected it. */
   get target() {
     return this.#state.target
+  }
+
+  /** What is shown, for the page's address. `roost-place` reports each change. @returns {ChatPlace} */
+  get place() {
+    flush()
+    return this.#view?.place ?? {}
+  }
+
+  /** The address of a conversation, a thread or a message. With it, they offer to copy a link. @returns {Extensions['linkOf']} */
+  get linkOf() {
+    return hostOf(this).properties.linkOf
+  }
+
+  set linkOf(linkOf) {
+    assign(this, { linkOf })
   }
 
   /** Adds a label or part names to messages. It is called whenever one is drawn. */
@@ -149,7 +181,15 @@ export class RoostChat extends RoostElement {
       typeof target === 'string' ? { conversation: target, to: '' } : (target ?? {})
     this.#state.target = conversation ? { conversation } : to ? { to } : undefined
     this.#state.isPending = true
+    this.#state.wanted = this.#state.seq = undefined
     schedule(hostOf(this))
+  }
+
+  /** Shows what `place` has described. @param {ChatPlace} place */
+  go(place) {
+    this.open(/** @type {Target} */ (place))
+    this.#state.wanted = place
+    this.#state.seq = place.seq
   }
 
   /**
@@ -162,6 +202,7 @@ export class RoostChat extends RoostElement {
     const seq = Number(typeof message === 'object' ? message.seq : message)
     if (!Number.isSafeInteger(seq) || seq < 1) throw new RangeError('`seq` must be a positive integer')
     this.open(typeof message === 'object' ? message.conversation : this.target)
+    this.#state.seq = seq
     const { target } = this
     // The caller may be about to insert the element.
     await undefined
@@ -221,10 +262,18 @@ export class ChatView {
   #search
   /** The pane beside the conversation, which is in the page while a thread is open. */
   #threadPane
+  /** Whether the conversation was known at the last draw. A link's thread opens before it is. */
+  #hadRow = false
+  /** How many jumps run. One to a reply may open its thread. */
+  #jumps = 0
   /** What a narrow chat returns to after a search. */
   #viewBefore = 'list'
   /** Whether the page was told that the open conversation is not shown. */
   #isCovered = false
+  /** The place that the page was last told, as JSON. */
+  #reportedPlace = ''
+  /** @type {Notifier | undefined} */
+  #notifier
 
   /** @param {import('./context.js').Context} context @param {RoostChat} chat @param {State} state */
   constructor(context, chat, state) {
@@ -277,7 +326,7 @@ export class ChatView {
 
   draw() {
     const { host, say } = this.context
-    const { target, isPending } = this.#state
+    const { target, isPending, wanted } = this.#state
     const list = host.partner
     const needsList =
       (!list || list.element === this.#builtInList) &&
@@ -298,13 +347,19 @@ export class ChatView {
     this.#state.isPending = false
     if (isPending) this.#viewBefore = this.element.dataset.view = target ? 'talk' : 'list'
     const isNew = isPending && this.mainPane.open(target)
-    if (isNew && !list) this.#search.close()
+    this.#state.wanted = undefined
+    if ((isNew && !list) || (wanted && !target && !wanted.search)) this.#search.close()
+    if (wanted?.search && list && !this.#search.isOpen) this.#search.open('')
     const { isOpen } = this.#search
     this.#sidebar.hidden = isOpen || (!needsList && this.#slot.hidden)
     this.element.classList.toggle('split', isOpen || !this.#sidebar.hidden)
     this.element.classList.toggle('searching', isOpen)
     const hadFocus = hasFocus(this.#threadPane.element)
-    if (isNew || !this.mainPane.row) this.#removeThread()
+    const thread = this.#threadPane.thread
+    const isLost = this.#hadRow && !this.mainPane.row
+    if (isNew || isLost || (wanted && wanted.thread !== thread)) this.#removeThread()
+    if (wanted?.thread && target) this.#showThread(wanted.thread)
+    this.#hadRow = Boolean(this.mainPane.row)
     this.mainPane.draw(isOpen)
     this.#threadPane.draw(isOpen)
     if (hadFocus && !this.#threadPane.thread) this.mainPane.focus()
@@ -314,10 +369,52 @@ export class ChatView {
       this.#isCovered = false
       host.emit('roost-open', target ?? null)
     }
+    this.#followNotifies()
+    this.#reportPlace()
+    if (!wanted?.seq || !target) return
+    if (wanted.thread) this.#threadPane.jumpTo(wanted.seq, true)
+    else this.jumpTo(wanted.seq, true)
+  }
+
+  /** @returns {ChatPlace} */
+  get place() {
+    const { target, seq } = this.#state
+    const isCovered = this.element.dataset.view === 'list' && !isShown(this.#paneContainer)
+    if (!target || isCovered) return this.#search.isOpen ? { search: true } : {}
+    const conversation = target.conversation ?? this.mainPane.row?.id
+    const fields = Object.entries({ conversation, to: target.to, thread: this.#threadPane.thread, seq })
+    return Object.fromEntries(fields.filter(([, value]) => value))
+  }
+
+  #reportPlace() {
+    if (this.#state.isPending) return
+    const { place } = this
+    if (JSON.stringify(place) === this.#reportedPlace) return
+    this.#reportedPlace = JSON.stringify(place)
+    this.context.host.emit('roost-place', place)
+  }
+
+  #followNotifies() {
+    if (this.context.host.attribute('notifies') !== null)
+      this.#notifier ??= new Notifier(this.context, (message) => this.#shows(message))
+    else {
+      this.#notifier?.close()
+      this.#notifier = undefined
+    }
+  }
+
+  /** Whether a message arrives in a pane that is on the screen. @param {Message} message */
+  #shows({ conversation, thread }) {
+    if (conversation !== this.mainPane.row?.id || this.context.host.frame.querySelector('dialog.full'))
+      return false
+    return isShown(
+      thread && thread === this.#threadPane.thread ? this.#threadPane.element : this.mainPane.element,
+    )
   }
 
   /** Tells the page if the list or the search has taken the conversation's place in a narrow chat. */
   #reportCovered() {
+    this.#reportPlace()
     if (this.#isCovered || !this.#state.target || !isShown(this.element) || isShown(this.#paneContainer))
       return
     this.#isCovered = true
@@ -340,7 +437,8 @@ export class ChatView {
   /** @param {number} seq @param {boolean} takesFocus */
   jumpTo(seq, takesFocus) {
     if (!isShown(this.mainPane.element)) this.#removeThread()
-    return this.mainPane.jumpTo(seq, takesFocus)
+    this.#jumps += 1
+    return this.mainPane.jumpTo(seq, takesFocus).finally(() => (this.#jumps -= 1))
   }
 
   focus() {
@@ -355,6 +453,7 @@ export class ChatView {
   }
 
   close() {
+    this.#notifier?.close()
     this.#search.close()
     this.mainPane.close()
     this.#threadPane.close()
@@ -362,12 +461,18 @@ export class ChatView {
 
   /** @param {number} root */
   #openThread(root) {
+    if (!this.#jumps) this.#state.seq = undefined
+    this.#showThread(root)
+    this.draw()
+    this.#threadPane.focus()
+    return this.#threadPane
+  }
+
+  /** @param {number} root */
+  #showThread(root) {
     const pane = this.#threadPane
     pane.open(this.#state.target, root)
     if (!pane.element.parentNode) this.#paneContainer.append(pane.element)
-    this.draw()
-    pane.focus()
-    return pane
   }
 
   /** Returns whether a thread was open. */
@@ -375,6 +480,8 @@ export class ChatView {
     const root = this.#threadPane.thread
     if (!root) return false
     this.#removeThread()
+    this.#state.seq = undefined
+    this.#reportPlace()
     this.mainPane.focusMessage(root)
     return true
   }

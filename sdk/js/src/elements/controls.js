@@ -17,6 +17,10 @@ export const iconButton = (name, text, onclick, attributes) =>
     icon(name),
   )
 
+/** A row of a dialog's list of actions. @param {Parameters<typeof icon>[0]} name @param {string} text @param {() => void} onclick @param {object} attributes */
+export const actionButton = (name, text, onclick, attributes) =>
+  h('button', { type: 'button', onclick, ...attributes }, icon(name), h('span', { class: 'who' }, text))
+
 /**
  * A dialog that stays open until `perform` has succeeded. A request cannot be recalled, so a dialog that was closed
  * meanwhile returns if it fails, with what was typed.
@@ -33,6 +37,7 @@ export function openFormDialog(context, { title, action, fields, isDestructive }
   const cancel = el('button', { class: 'button', type: 'button', autofocus: isDestructive }, say('cancel'))
   const progress = el('p', { class: 'aside', role: 'status' })
   const form = el('form', {}, ...fields, failure, progress, el('div', { class: 'actions' }, cancel, submit))
+  submit.autofocus = !isDestructive && !form.querySelector('input, textarea, select')
   const dialog = context.dialog(title, form)
   const showRunning = (/** @type {boolean} */ isRunning) => {
     submit.ariaDisabled = isRunning ? 'true' : null

@@ -1,7 +1,9 @@
 // The conversation details dialog: name, notifications and members, with the actions that the user's role allows.
 
-import { button, confirm, iconButton, openFormDialog } from './controls.js'
-import { el, icon } from './dom.js'
+import { drawAbout, drawChannelActions, levelChoice, linkButton } from './channel-details.js'
+import { isGuest } from './channels.js'
+import { actionButton, button, confirm, iconButton, openFormDialog } from './controls.js'
+import { el } from './dom.js'
 import { openMenu } from './menu.js'
 import { nameField, openAddMembers } from './new-chat.js'
 import { PagedList } from './paged.js'
@@ -17,14 +19,11 @@ import { isMuted, may } from './rights.js'
  * @typedef {(action: Promise<unknown>) => void} Attempt
  */
 
-/** @param {Parameters<typeof icon>[0]} name @param {string} text @param {() => void} onclick @param {object} attributes */
-const actionButton = (name, text, onclick, attributes) =>
-  h('button', { type: 'button', onclick, ...attributes }, icon(name), h('span', { class: 'who' }, text))
-
 /** @param {Context} context @param {Conversation} opened @param {{ markUnread: () => void, left: () => void }} chat */
-export function openDetails(context, { id, kind, with: other }, chat) {
-  const { client, say } = context
-  const members = kind === 'direct' ? undefined : new Members(context, id)
+export function openDetails(context, { id, kind, with: other, preview }, chat) {
+  const { client, host, say } = context
+  const members = kind === 'direct' || preview ? undefined : new Members(context, id)
+  const [drawLevels, drawLink] = [levelChoice(context, id), linkButton(context, id)]
   const rename = () => {
     const name = nameField(context.rowOf(id)?.name ?? '')
     const fields = [el('label', { class: 'labelled' }, say('groupName'), name)]
@@ -48,8 +47,9 @@ export function openDetails(context, { id, kind, with: other }, chat) {
   const drawBlockSwitch = other && other !== client.user ? blockSwitch(context, other) : undefined
   const draw = (/** @type {Attempt} */ attempt) => {
     const conversation = context.rowOf(id)
-    if (!conversation) return undefined
+    if (!conversation || conversation.preview !== preview) return undefined
     const subject = context.subjectOf(conversation)
+    const isChannel = host.hasChannels && kind !== 'direct'
     const isSilent = conversation.notifications === false
     const leave = () => {
       const question = {
@@ -59,7 +59,7 @@ export function openDetails(context, { id, kind, with: other }, chat) {
       }
       confirm(context, question, () => context.awaitQueued(client.leave(id)), left)
     }
-    return [
+    const heading = [
       h(
         'div',
         { class: 'identity' },
@@ -69,14 +69,22 @@ export function openDetails(context, { id, kind, with: other }, chat) {
           may(conversation, 'change') &&
           iconButton('edit', say('rename'), rename, { part: 'rename' }),
       ),
+      isChannel && drawAbout(context, conversation),
+    ]
+    if (preview) return [...heading, h('div', { class: 'people' }, drawLink(attempt))]
+    return [
+      ...heading,
+      host.hasChannels && drawLevels(conversation, attempt),
       h(
         'div',
         { class: 'people' },
-        actionButton('silent', say('muteChat'), () => attempt(client.setNotifications(id, isSilent)), {
-          part: 'mute-chat',
-          role: 'switch',
-          'aria-checked': String(isSilent),
-        }),
+        !host.hasChannels &&
+          actionButton('silent', say('muteChat'), () => attempt(client.setNotifications(id, isSilent)), {
+            part: 'mute-chat',
+            role: 'switch',
+            'aria-checked': String(isSilent),
+          }),
+        drawLink(attempt),
         conversation.last && actionButton('unread', say('markUnread'), markUnread, { part: 'mark-unread' }),
         // Pinning and hiding only have an effect on a list.
         ...(context.host.partner
@@ -97,9 +105,16 @@ export function openDetails(context, { id, kind, with: other }, chat) {
         drawBlockSwitch?.(attempt),
         members &&
           may(conversation, 'add') &&
-          actionButton('plus', say('addMembers'), () => openAddMembers(context, id, members.refresh), {
-            part: 'add-members',
-          }),
+          !isGuest(context) &&
+          actionButton(
+            'plus',
+            say('addMembers'),
+            () => openAddMembers(context, conversation, members.refresh),
+            {
+              part: 'add-members',
+            },
+          ),
+        ...(isChannel ? drawChannelActions(context, conversation, attempt) : []),
         members &&
           may(conversation, 'leave') &&
           actionButton('leave', say(kind === 'channel' ? 'leaveChannel' : 'leaveGroup'), leave, {
@@ -239,14 +254,30 @@ class Members {
         run: () => confirm(context, question, act, this.refresh),
       }
     }
+    const handOver = () => {
+      const question = {
+        title: say('makeOwnerTitle', { name: context.distinctNameOf(user) }),
+        text: say('makeOwnerText'),
+        action: say('makeOwner'),
+      }
+      confirm(context, question, () => client.setRole(conversation.id, user, 'owner'), this.refresh)
+    }
+    const maySetRole = may(conversation, 'set_role') && !(isOrdinaryMember && isGuest(context, user))
     /** @type {(Action | false)[]} */
     const actions = [
-      may(conversation, 'set_role') && {
+      maySetRole && {
         label: say(isOrdinaryMember ? 'makeAdmin' : 'dismissAdmin'),
         icon: 'group',
         part: 'set-role',
         run: () => change(client.setRole(conversation.id, user, isOrdinaryMember ? 'admin' : 'member')),
       },
+      maySetRole &&
+        context.host.hasChannels && {
+          label: say('makeOwner'),
+          icon: 'flag',
+          part: 'make-owner',
+          run: handOver,
+        },
       mayRestrain && {
         label: say(on ? 'mute' : 'unmute'),
         icon: 'silent',

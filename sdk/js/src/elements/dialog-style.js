@@ -73,10 +73,121 @@ dialog.sheet .actions {
 }
 
 .choices input {
+  flex: none;
   margin: 0;
   width: 18px;
   height: 18px;
   accent-color: var(--_fill);
+}
+
+.choices small {
+  display: block;
+  color: var(--_ink-2);
+  line-height: 1.35;
+}
+
+.levels {
+  display: flex;
+  flex-wrap: wrap;
+  gap: 0 16px;
+}
+
+.about {
+  white-space: pre-wrap;
+}
+
+.trait {
+  display: inline-block;
+  margin-inline-end: 4px;
+  color: var(--_ink-2);
+  vertical-align: -2px;
+}
+
+.badges {
+  display: flex;
+  gap: 4px;
+  margin-inline-start: 8px;
+}
+
+.at {
+  color: var(--_accent);
+  font-weight: 700;
+  line-height: 20px;
+}
+
+/* Its height is fixed, so that the field stays in place while the results change. */
+dialog.chooser[open] {
+  display: flex;
+  flex-direction: column;
+  width: min(520px, calc(100vw - 16px));
+  max-width: none;
+  height: 600px;
+}
+
+dialog.sheet.chooser > .stack {
+  display: flex;
+  flex: 1;
+  flex-direction: column;
+  gap: 8px;
+  min-height: 0;
+}
+
+.chooser .found {
+  position: relative;
+  flex: 1;
+  min-height: 88px;
+  margin-inline: -8px;
+  padding-inline: 8px;
+}
+
+/* Enter in the field chooses it. */
+.chooser:has(.field:focus) .people > .choice:first-child {
+  background: var(--_accent-soft);
+}
+
+.channels li {
+  display: flex;
+  gap: 8px;
+  align-items: center;
+  border-top: 1px solid var(--_line);
+}
+
+.channels .choice {
+  margin-inline-start: -8px;
+  padding: 8px;
+  border: 0;
+  border-radius: 8px;
+  background: none;
+  text-align: inherit;
+  outline-offset: -2px;
+}
+
+.channels b {
+  font-weight: 600;
+}
+
+.slide:has(img:not([hidden])) {
+  cursor: zoom-in;
+  outline-offset: -2px;
+}
+
+.viewer > .slide.zoomed {
+  display: flex;
+  overflow: auto;
+  cursor: grab;
+  touch-action: auto;
+}
+
+.viewer > .zoomed > img {
+  position: static;
+  flex: none;
+  width: var(--_zoomed);
+  height: auto;
+  margin: auto;
+}
+
+.pager [aria-disabled] {
+  opacity: 0.4;
 }
 
 dialog h3 {
@@ -129,6 +240,7 @@ dialog h3 {
 
 @media (hover: hover) {
   .people > :not(li):hover,
+  .channels .choice:hover,
   .menu button:hover {
     background: color-mix(in srgb, var(--_ink) 6%, var(--_surface));
   }

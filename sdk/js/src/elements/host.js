@@ -7,6 +7,7 @@ import { el, icon, isComposing } from './dom.js'
 import { sheetsFor } from './style.js'
 import { isSupported, UNSUPPORTED } from './support.js'
 import { languageOf, localeFor, translate } from './words.js'
+import { CHANNEL_KEYS } from './words-channels.js'
 
 /**
  * @typedef {import('./clients.js').Problem} Problem
@@ -70,10 +71,12 @@ export class Host {
       this.#root.addEventListener(type, (event) => this.#isInDrawer && event.stopPropagation(), {
         passive: true,
       })
-    // A chat's styles cannot see into its list's shadow root.
-    new MutationObserver(() =>
-      this.partner?.frame.classList.toggle('partner-has-dialog', Boolean(this.frame.querySelector('dialog'))),
-    ).observe(this.frame, { childList: true })
+    new MutationObserver((changes) => {
+      // A chat's styles cannot see into its list's shadow root.
+      this.partner?.frame.classList.toggle('partner-has-dialog', Boolean(this.frame.querySelector('dialog')))
+      for (const node of changes.flatMap(({ addedNodes }) => [...addedNodes]))
+        if (node instanceof HTMLDialogElement && node.open) this.emit('roost-dialog', node)
+    }).observe(this.frame, { childList: true })
   }
 
   get #isInDrawer() {
@@ -130,8 +133,16 @@ export class Host {
     return this.properties[name] ?? this.partner?.properties[name]
   }
 
+  /** Whether it is a team's chat, in which people find, join and run channels. */
+  get hasChannels() {
+    return this.attribute('channels') !== null
+  }
+
   /** @type {import('./words.js').Say} */
-  say = (key, values) => translate(this.locale, this.extension('labels'), key, values)
+  say = (key, values) => {
+    const wanted = (this.hasChannels && CHANNEL_KEYS[key]) || key
+    return translate(this.locale, this.extension('labels'), wanted, values)
+  }
 
   /** Whether it is a list inside its chat. */
   get isNested() {

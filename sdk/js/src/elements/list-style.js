@@ -92,22 +92,71 @@ export const LIST_STYLE = `
   vertical-align: -1px;
 }
 
-.at {
-  color: var(--_accent);
-  font-weight: 700;
-  line-height: 20px;
-}
-
 .badges {
-  display: flex;
-  gap: 4px;
   grid-area: unread;
   justify-self: end;
-  margin-inline-start: 8px;
 }
 
-.chat:has(.unread[hidden]) .said {
+.unsent {
+  color: var(--_bad);
+}
+
+.ways {
+  padding: 4px;
+  border-bottom: 1px solid var(--_line);
+}
+
+.ways button {
+  display: flex;
+  gap: 8px;
+  align-items: center;
+  width: 100%;
+  min-height: 34px;
+  padding: 0 12px;
+  border: 0;
+  border-radius: 8px;
+  background: none;
+  color: var(--_ink-2);
+  text-align: inherit;
+  outline-offset: -2px;
+}
+
+.ways button:hover {
+  background: var(--_sunken);
+}
+
+@media (pointer: coarse) {
+  .ways button {
+    min-height: 44px;
+  }
+}
+
+.ways kbd,
+[data-keys]::after {
+  margin-inline-start: auto;
+  color: var(--_ink-3);
+  font: inherit;
+  font-size: 0.8em;
+}
+
+[data-keys]::after {
+  content: attr(data-keys);
+}
+
+.told:not(:empty) {
+  padding: 6px 16px;
+  background: var(--_accent-soft);
+  font-size: 0.87em;
+}
+
+.chat:has(.unread[hidden]):not(:has(.at)) .said {
   grid-column-end: -1;
+}
+
+@container roost (max-width: 259px) {
+  .ways kbd {
+    display: none;
+  }
 }
 
 @container roost (max-width: 219px) {

@@ -4,7 +4,7 @@
 /**
  * @typedef {import('../types.js').Conversation} Conversation
  * @typedef {import('../types.js').Message} Message
- * @typedef {'write' | 'attach' | 'edit' | 'recall' | 'recall_others' | 'react' | 'pin' | 'change' | 'add' | 'remove' | 'leave' | 'mute' | 'set_role'} Right
+ * @typedef {'write' | 'attach' | 'edit' | 'recall' | 'recall_others' | 'react' | 'pin' | 'change' | 'add' | 'remove' | 'leave' | 'mute' | 'set_role' | 'set_terms' | 'mention_all'} Right
  * @typedef {{ row?: Conversation, find: (seq: number) => Message | null | undefined }} View
  */
 
@@ -29,13 +29,15 @@ export function may(conversation, right) {
 /** What the permissions (`terms`) allow, for a summary without `may`. @param {Conversation} conversation @param {Right} right @returns {boolean} */
 function derive(conversation, right) {
   const { kind, role, terms = {} } = conversation
+  if (right === 'set_terms') return moderates(conversation)
+  if (terms.archived && right !== 'leave') return false
   if (right === 'set_role') return kind !== 'direct' && role === 'owner'
   if (right === 'recall_others' || right === 'remove' || right === 'mute') return moderates(conversation)
   if (right === 'attach' && !derive(conversation, 'write')) return false
   if (moderates(conversation)) return true
   if (isMuted(conversation) && right !== 'recall' && right !== 'leave') return false
   if (right === 'pin' && !terms.pin) return derive(conversation, 'change')
-  const isForAdmins = kind === 'channel' && ['write', 'add', 'change'].includes(right)
+  const isForAdmins = kind === 'channel' && ['write', 'add', 'change', 'mention_all'].includes(right)
   return (terms[right] ?? (isForAdmins ? 'admins' : 'members')) === 'members'
 }
 
@@ -84,6 +86,7 @@ export function isAddressed(messages, index, user, { row, find }) {
 export function whyReadOnly({ say, locale, isObserving }, conversation) {
   if (isObserving) return say('observing')
   if (!conversation || may(conversation, 'write')) return ''
+  if (conversation.terms?.archived) return say('whyArchived')
   if (!isMuted(conversation))
     return say(conversation.terms?.managed || moderates(conversation) ? 'cannotWrite' : 'readOnly')
   const until = new Date(conversation.muted_until_ms ?? 0)

@@ -1,9 +1,15 @@
 // The search filters: conversation, sender and date range.
 
+import { button } from './controls.js'
 import { el } from './dom.js'
+import { matchOf } from './matching.js'
+import { PeopleSearch } from './people.js'
+import { render } from './render.js'
 
 /** The maximum number of direct conversations, and of a group's members, used to suggest senders. */
 const MAX_SUGGESTIONS = 200
+/** The maximum number of people to choose from, if several match the sender field. */
+const MAX_CHOICES = 8
 
 /** Local midnight of a date, plus `days` days. @param {string} date as a date field gives it @param {number} [days] */
 function startOf(date, days = 0) {
@@ -45,6 +51,7 @@ export class SearchFilters {
     ['searchTo', el('span'), this.#to],
   ])
   #summary = el('summary')
+  #senders = el('div', { class: 'senders' })
   #details = el(
     'details',
     {},
@@ -55,22 +62,42 @@ export class SearchFilters {
       ...this.#labels.map(([, text, field]) => el('label', { class: 'labelled' }, text, field)),
       this.#suggestions,
     ),
+    this.#senders,
   )
   element = el('div', { class: 'filters', part: 'search-filters' }, this.#scope, this.#details)
   /** The senders of hits, and the members of searched groups. @type {Set<string>} */
   #seen = new Set()
   /** The group whose members were asked for last. */
   #membersLoadedFor = ''
+  /** The people whom the sender field may mean. @type {string[]} */
+  #candidates = []
+  /** Whether `findPeople` is being asked for them. */
+  isFindingSender = false
+  #finder
   #context
+  #changed
 
   /** @param {import('./context.js').Context} context @param {() => void} changed */
   constructor(context, changed) {
     this.#context = context
+    this.#changed = changed
+    this.#finder = new PeopleSearch(context)
     this.#details.ontoggle = context.changed
-    this.element.onchange = () => {
+    this.element.onchange = ({ target }) => {
       this.conversation = this.#scope.value
+      if (target === this.#sender) this.#findSender()
       changed()
     }
+  }
+
+  /** Whether there is no search, since the sender field names several people, or is still being looked up. */
+  get isUndecided() {
+    return this.isFindingSender || this.#candidates.length > 1
+  }
+
+  /** Whether the sender field matches nobody who is known, and is taken as a user ID. */
+  get isSenderUnknown() {
+    return Boolean(this.#sender.value.trim()) && !this.#candidates.length
   }
 
   /** @returns {Omit<import('./results.js').Query, 'text'>} */
@@ -79,7 +106,7 @@ export class SearchFilters {
     const isSet = (/** @type {HTMLInputElement} */ field) => field.value && field.validity.valid
     return {
       conversation: this.conversation || undefined,
-      sender: sender ? this.#userOf(sender) : undefined,
+      sender: sender ? (this.#candidates[0] ?? sender) : undefined,
       from_ms: isSet(from) ? Math.max(0, startOf(from.value)) : undefined,
       to_ms: isSet(to) ? Math.max(0, startOf(to.value, 1) - 1) : undefined,
     }
@@ -88,6 +115,9 @@ export class SearchFilters {
   clear() {
     for (const [, , field] of this.#labels) field.value = ''
     this.#details.open = false
+    this.#finder.stop()
+    this.#candidates = []
+    this.isFindingSender = false
     this.#seen.clear()
     this.#membersLoadedFor = ''
   }
@@ -109,6 +139,7 @@ export class SearchFilters {
     this.#sender.placeholder = say('nameOrId')
     for (const sender of senders) this.#seen.add(sender)
     if (!this.#details.open) return
+    this.#drawSenders()
     this.#loadMembers()
     setOptions(
       this.#suggestions,
@@ -118,11 +149,11 @@ export class SearchFilters {
 
   /** The suggested users' names, with the ID where a name is ambiguous. @returns {Map<string, string>} by ID */
   #people() {
-    const { client, nameOf } = this.#context
+    const { client } = this.#context
     const rows = client.conversations.value.filter(({ id }) => !this.conversation || id === this.conversation)
     const others = rows.flatMap((row) => row.with ?? []).slice(0, MAX_SUGGESTIONS)
     const users = [...new Set([client.user, ...this.#seen, ...others])]
-    const names = users.map(nameOf)
+    const names = users.map((user) => this.#context.nameOf(user))
     const isAmbiguous = (/** @type {string} */ name) =>
       users.includes(name) || names.indexOf(name) !== names.lastIndexOf(name)
     return new Map(
@@ -133,15 +164,45 @@ export class SearchFilters {
     )
   }
 
-  /**
-   * Resolves the sender field to a user ID: by known ID, then by known name, and otherwise as typed.
-   * @param {string} text
-   */
-  #userOf(text) {
-    const people = this.#people()
-    if (people.has(text)) return text
-    const named = [...people].filter(([, name]) => name.toLowerCase() === text.toLowerCase())
-    return (named.find(([, name]) => name === text) ?? named[0])?.[0] ?? text
+  /** Finds whom the sender field means: by a known ID, by a whole name, or else by a part of one. */
+  async #findSender() {
+    const text = this.#sender.value.trim()
+    const matching = () => {
+      const people = [...this.#people()]
+      if (people.some(([user]) => user === text)) return [text]
+      const names = (/** @type {[string, string]} */ [user, name]) => [name, this.#context.bareNameOf(user)]
+      const matches = people.map((person) => Math.max(...names(person).map((name) => matchOf(name, text))))
+      const least = matches.includes(4) ? 4 : matches.some((match) => match > 1) ? 2 : 1
+      return people.filter((_, at) => matches[at] >= least).map(([user]) => user)
+    }
+    this.#finder.stop()
+    this.#candidates = text ? matching() : []
+    const isExact = [...this.#people()].some((person) => person.includes(text))
+    this.isFindingSender = Boolean(text && !isExact && this.#context.host.extension('findPeople'))
+    if (!this.isFindingSender) return
+    await this.#finder.find(text)
+    if (text !== this.#sender.value.trim() || this.#finder.isBusy) return
+    for (const user of this.#finder.users) this.#seen.add(user)
+    const matched = matching()
+    this.#candidates = matched.length ? matched : this.#finder.users
+    this.isFindingSender = false
+    this.#changed()
+  }
+
+  /** Says who was found, or lets the user choose. */
+  #drawSenders() {
+    const { say, distinctNameOf } = this.#context
+    const choose = (/** @type {string} */ user) => {
+      this.#sender.value = this.#people().get(user) ?? user
+      this.#sender.focus()
+      this.#candidates = [user]
+      this.#changed()
+    }
+    const choice = (/** @type {string} */ user) =>
+      button(distinctNameOf(user), () => choose(user), { key: user, class: 'text-button' })
+    const users = this.isFindingSender ? [] : this.#candidates.slice(0, MAX_CHOICES)
+    const only = users.length === 1 && say('searchSenderIs', { name: distinctNameOf(users[0]) })
+    render(this.#senders, only ? [only] : users.map(choice))
   }
 
   #loadMembers() {
@@ -149,6 +210,7 @@ export class SearchFilters {
     const row = this.conversation ? this.#context.rowOf(this.conversation) : undefined
     if (
       !row ||
+      row.preview ||
       row.with ||
       row.id === this.#membersLoadedFor ||
       (row.member_count ?? Infinity) > MAX_SUGGESTIONS

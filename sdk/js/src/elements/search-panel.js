@@ -2,6 +2,7 @@
 //
 // Rendering never sets the field's value, since that would end an IME composition.
 
+import { mayBrowse } from './channels.js'
 import { el, hasFocus, icon, isComposing, label } from './dom.js'
 import { causeText, reasonText } from './error-words.js'
 import { textOf } from './facts.js'
@@ -80,6 +81,8 @@ export class SearchPanel {
   #hits = []
   /** The key of the hit that was chosen last. */
   #chosen = ''
+  /** By ID: `undefined` while it is asked for, and `null` if it is not listed. @type {Map<string, import('./channels.js').Listed | null | undefined>} */
+  #listings = new Map()
   #isComposing = false
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
@@ -124,6 +127,7 @@ export class SearchPanel {
     this.#input.value = ''
     this.#isComposing = false
     this.#filters.clear()
+    this.#listings = new Map()
     this.#search()
   }
 
@@ -143,7 +147,7 @@ export class SearchPanel {
     const hadFocus = hasFocus(this.element)
     this.#hits = (results?.hits ?? []).filter(({ conversation, message }) => {
       const row = context.rowOf(conversation)
-      return row && message.seq > (row.cleared_to ?? 0)
+      return row ? message.seq > (row.cleared_to ?? 0) : this.#listing(conversation)
     })
     const senders = this.#hits.map(({ message }) => message.sender)
     this.#filters.draw(open, senders)
@@ -174,10 +178,29 @@ export class SearchPanel {
   #status() {
     const { client, say } = this.#context
     const [results, n] = [this.#results, this.#hits.length]
+    if (this.#filters.isUndecided)
+      return say(this.#filters.isFindingSender ? 'searching' : 'searchWhichSender')
     if (!results || results.error) return ''
     if (!results.hasLoaded) return say(client.status.value.state === 'online' ? 'searching' : 'searchOffline')
     if (results.more) return say('resultsSoFar', { n })
-    return n ? say(n === 1 ? 'oneResult' : 'manyResults', { n }) : say('noResults')
+    if (n) return say(n === 1 ? 'oneResult' : 'manyResults', { n })
+    if ([...this.#listings.values()].includes(undefined)) return say('searching')
+    return say(this.#filters.isSenderUnknown ? 'searchNoSender' : 'noResults')
+  }
+
+  /** An open channel that the user has not joined, once a node has described it. @param {string} conversation */
+  #listing(conversation) {
+    const { client, changed } = this.#context
+    if (!this.#listings.has(conversation) && mayBrowse(this.#context)) {
+      const listings = this.#listings.set(conversation, undefined)
+      const describe = async () => {
+        const page = await client.browse({ conversation }).catch(() => undefined)
+        listings.set(conversation, page?.conversations[0] ?? null)
+        changed()
+      }
+      describe()
+    }
+    return this.#listings.get(conversation)
   }
 
   #listen() {
@@ -221,7 +244,8 @@ export class SearchPanel {
     clearTimeout(this.#timer)
     changed()
     const text = this.#input.value.trim()
-    const query = text ? { text, ...this.#filters.value } : undefined
+    const listed = (mayBrowse(this.#context) && !this.#filters.conversation) || undefined
+    const query = text && !this.#filters.isUndecided ? { text, ...this.#filters.value, listed } : undefined
     if (JSON.stringify(query) === JSON.stringify(this.#results?.query)) {
       if (isRepeated && !this.#results?.isLoading) this.#results?.refresh()
       return
@@ -247,7 +271,7 @@ export class SearchPanel {
     const context = this.#context
     const { say, nameOf } = context
     const name = nameOf(message.sender)
-    const { title } = context.subjectOf(context.rowOf(conversation))
+    const title = context.subjectOf(context.rowOf(conversation)).title || this.#listing(conversation)?.name
     const isPlaceKnown = this.#filters.conversation || title === name
     const place = [!isPlaceKnown && title, message.thread && say('inThread')].filter(Boolean)
     const file = files[0] && message.files?.[files[0].index]

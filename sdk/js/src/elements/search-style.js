@@ -62,6 +62,11 @@ export const SEARCH_STYLE = `
   font-size: 1em;
 }
 
+.senders:not(:empty) {
+  padding-bottom: 8px;
+  color: var(--_ink-2);
+}
+
 .count:not(:empty),
 .hint,
 .search > .failure:not(:empty) {

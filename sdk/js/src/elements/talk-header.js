@@ -1,12 +1,13 @@
 // A conversation pane's header: the title, the peer's presence or the member count, and buttons.
 
 import { unreadOf } from '../items.js'
+import { drawChannelIcon } from './channels.js'
 import { iconButton } from './controls.js'
 import { el, icon } from './dom.js'
 import { PeopleSearch } from './people.js'
-import { drawAvatar } from './portrait.js'
+import { drawAvatar, drawName } from './portrait.js'
 import { h, render } from './render.js'
-import { topicOf } from './topic.js'
+import { topicOf, topicOfChannel } from './topic.js'
 import { showUnread, unreadBadge } from './unread.js'
 
 /**
@@ -41,8 +42,12 @@ export class PaneHeader {
     const [context, actions] = [this.#context, this.#actions]
     const { host, say } = context
     const subject = context.subjectOf(conversation, other)
-    const [{ title }, topic] = [subject, topicOf(conversation)]
-    render(this.title, [isThread ? say('thread') : title])
+    const { title } = subject
+    const isPeer = other && other !== context.client.user
+    const topic =
+      conversation && !other && host.hasChannels ? topicOfChannel(conversation) : topicOf(conversation)
+    const named = isPeer ? [drawName(context, other)] : [drawChannelIcon(context, conversation), title]
+    render(this.title, isThread ? [say('thread')] : named)
     this.title.ariaLevel = String(context.headingLevel)
     this.title.hidden = !title
     const header = { class: 'header', part: 'header' }
@@ -71,8 +76,10 @@ export class PaneHeader {
         { title, conversation, user: other },
         dependencies,
       )
-    if (other && title !== other) this.#findNamesakes(other, title)
+    if (other && context.bareNameOf(other) !== other) this.#findNamesakes(other, context.bareNameOf(other))
     const namesake = context.namesakeId(other)
+    // Of a conversation that the user has lost, only the name is left.
+    const isLost = conversation?.preview && !context.rowOf(conversation.id)
     this.title.classList.toggle('hidden-text', Boolean(custom))
     const others =
       host.partner && !isSearching ? context.listed().filter(({ id }) => id !== conversation?.id) : []
@@ -101,15 +108,17 @@ export class PaneHeader {
             'div',
             { class: 'details' },
             namesake && h('p', { class: 'detail namesake', dir: 'auto' }, namesake),
-            topic && h('p', { class: 'detail topic', dir: 'auto' }, topic),
+            topic && h('p', { class: 'detail topic', dir: 'auto', title: topic }, topic),
             this.#detail(conversation, other),
           ),
       ),
       h('slot', { name: 'actions' }),
       conversation &&
+        !isLost &&
         context.searchable.value &&
         iconButton('search', say('searchHere'), actions.search, { part: 'search-button' }),
       conversation &&
+        !isLost &&
         !context.isObserving &&
         iconButton('info', say('details'), () => actions.details(conversation), { part: 'details' }),
     )

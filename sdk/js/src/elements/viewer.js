@@ -5,6 +5,7 @@ import { el } from './dom.js'
 import { fileName } from './file-words.js'
 import { loadImage } from './picture.js'
 import { h, render } from './render.js'
+import { Zoom } from './zoom.js'
 
 /**
  * @typedef {import('./attached.js').WatchUrl} Watch
@@ -26,6 +27,27 @@ export function openViewer(context, pictures, first) {
     for (const stop of stops.splice(0)) stop()
   }
   let at = first
+  const slide = el('div', { class: 'slide', role: 'group', tabIndex: 0 })
+  /** @type {HTMLElement | undefined} */
+  let download
+  const draw = () =>
+    render(content, [
+      slide,
+      h(
+        'div',
+        { class: 'pager' },
+        pictures.length > 1 && iconButton('back', say('previousPicture'), () => advance(-1)),
+        pictures.length > 1 &&
+          h('span', { role: 'status' }, say('pictureOf', { n: at + 1, total: pictures.length })),
+        pictures.length > 1 && iconButton('next', say('nextPicture'), () => advance(1)),
+        iconButton('minus', say('zoomOut'), () => zoom.out(), {
+          'aria-disabled': zoom.factor === 1 && 'true',
+        }),
+        iconButton('plus', say('zoomIn'), () => zoom.in(), { 'aria-disabled': !zoom.canGrow && 'true' }),
+      ),
+      download,
+    ])
+  const zoom = new Zoom(slide, draw)
   const advance = (/** @type {number} */ step) => {
     release()
     at = (at + step + pictures.length) % pictures.length
@@ -43,35 +65,35 @@ export function openViewer(context, pictures, first) {
     loadImage(image, whileShown, (isLoaded) => {
       image.hidden = !isLoaded
       preview.hidden = isLoaded
+      draw()
     })
     dialog.querySelector('h2')?.replaceChildren(image.alt)
-    render(content, [
-      h('div', { class: 'slide' }, preview, image),
-      pictures.length > 1 &&
-        h(
-          'div',
-          { class: 'pager' },
-          iconButton('back', say('previousPicture'), () => advance(-1)),
-          h('span', { role: 'status' }, say('pictureOf', { n: at + 1, total: pictures.length })),
-          iconButton('next', say('nextPicture'), () => advance(1)),
-        ),
-      link(whileShown),
-    ])
+    slide.ariaLabel = image.alt
+    slide.replaceChildren(preview, image)
+    download = link(whileShown)
+    zoom.show(image)
+    draw()
   }
   advance(0)
   dialog.addEventListener('close', release)
-  if (pictures.length < 2) return dialog
 
   const right = getComputedStyle(dialog).direction === 'rtl' ? -1 : 1
+  /** Arrow keys and swipes move an enlarged picture. */
+  const mayTurn = () => pictures.length > 1 && zoom.factor === 1
   let start = 0
-  dialog.onkeydown = ({ key, target }) => {
+  dialog.onkeydown = ({ key, target, ctrlKey, metaKey }) => {
+    if (ctrlKey || metaKey) return
+    if (key === '+' || key === '=') zoom.in()
+    if (key === '-') zoom.out()
+    if (key.startsWith('Arrow') && zoom.factor > 1) slide.focus()
     const step = { ArrowLeft: -right, ArrowRight: right }[key]
     // Ignore the keys on the link, which would be replaced and lose the focus.
-    if (step && !(target instanceof HTMLAnchorElement)) advance(step)
+    if (step && mayTurn() && !(target instanceof HTMLAnchorElement)) advance(step)
   }
   content.onpointerdown = ({ x }) => (start = x)
   content.onpointerup = ({ x, pointerType }) => {
-    if (pointerType !== 'mouse' && Math.abs(start - x) > SWIPE) advance(Math.sign(start - x) * right)
+    if (mayTurn() && pointerType !== 'mouse' && Math.abs(start - x) > SWIPE)
+      advance(Math.sign(start - x) * right)
   }
   return dialog
 }

@@ -2,11 +2,16 @@
 
 import { isolate } from './direction.js'
 import { callHostPage } from './outlets.js'
+import * as channels from './words-channels.js'
 import { en } from './words-en.js'
 import { zh } from './words-zh.js'
 
+/** All built-in labels. */
+export const ENGLISH = { ...en, ...channels.en }
+const CHINESE = { ...zh, ...channels.zh }
+
 /**
- * @typedef {keyof typeof en} Key
+ * @typedef {keyof typeof ENGLISH} Key
  * @typedef {Record<string, string | number>} Values
  * @typedef {(key: Key, values?: Values) => string} Say a text, with `values` for its `{names}`
  * @typedef {{ [key in Key]?: string | ((values: Values) => string) | undefined }} Labels
@@ -33,8 +38,8 @@ export const languageOf = (locale, labels) => (labels ? locale : isChinese(local
 
 /** @param {string} locale @param {Key} key */
 function builtIn(locale, key) {
-  if (isChinese(locale)) return zh[key]
-  if (/^en\b/.test(locale) || (key !== 'today' && key !== 'yesterday')) return en[key]
+  if (isChinese(locale)) return CHINESE[key]
+  if (/^en\b/.test(locale) || (key !== 'today' && key !== 'yesterday')) return ENGLISH[key]
   const day = new Intl.RelativeTimeFormat(locale, { numeric: 'auto' }).format(key === 'today' ? 0 : -1, 'day')
   return day[0].toLocaleUpperCase(locale) + day.slice(1)
 }
