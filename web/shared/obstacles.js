@@ -8,7 +8,7 @@
 import { words } from './language.js'
 
 /**
- * @typedef {'suspended' | 'signed_out' | 'account_deleted' | 'token_expired' | 'offline' | 'no_quorum' | 'incomplete_link'} Obstacle
+ * @typedef {'suspended' | 'signed_out' | 'account_deleted' | 'token_expired' | 'access_ended' | 'offline' | 'no_quorum' | 'incomplete_link'} Obstacle
  */
 
 const titles = words(
@@ -17,6 +17,7 @@ const titles = words(
     signed_out: 'You were signed out',
     account_deleted: 'Your account was deleted',
     token_expired: 'Your sign-in has ended',
+    access_ended: 'Your access has ended',
     offline: 'The server cannot be reached',
     no_quorum: 'The server is not available',
     incomplete_link: 'This link is incomplete',
@@ -26,6 +27,7 @@ const titles = words(
     signed_out: '你已被退出登录',
     account_deleted: '你的账号已被删除',
     token_expired: '你的登录已结束',
+    access_ended: '你的访问权限已终止',
     offline: '无法连接服务器',
     no_quorum: '服务器暂时不可用',
     incomplete_link: '此链接不完整',
@@ -39,6 +41,7 @@ const advice = words(
       'This was done on another of your devices, or by your administrator. Sign in again to continue.',
     account_deleted: 'Ask your administrator if you need a new one.',
     token_expired: 'Sign in again to continue.',
+    access_ended: 'Ask your administrator for help.',
     offline: 'Check your connection, and try again.',
     no_quorum: 'Too few of its machines are running. Try again in a few minutes, or tell your administrator.',
     incomplete_link: 'Its end is missing. Copy the whole link, and open it again.',
@@ -49,6 +52,7 @@ const advice = words(
     signed_out: '这是在你的另一台设备上或由管理员操作的。请重新登录以继续。',
     account_deleted: '如需新账号，请联系管理员。',
     token_expired: '请重新登录以继续。',
+    access_ended: '请联系管理员。',
     offline: '请检查网络后重试。',
     no_quorum: '正在运行的机器太少。请几分钟后重试，或告知管理员。',
     incomplete_link: '链接的结尾缺失。请复制完整的链接并重新打开。',
@@ -57,7 +61,7 @@ const advice = words(
 )
 
 /** The reasons for which a node refuses a token. @type {Obstacle[]} */
-const REFUSALS = ['suspended', 'signed_out', 'account_deleted', 'token_expired']
+const REFUSALS = ['suspended', 'signed_out', 'account_deleted', 'token_expired', 'access_ended']
 /** The obstacles of errors that have no reason. @type {Record<string, Obstacle | undefined>} */
 const BY_CODE = {
   unauthorized: 'token_expired',
@@ -76,7 +80,8 @@ export function obstacleOf({ code, reason }) {
 }
 
 /** Whether it can end without a new sign-in or link. @param {Obstacle | undefined} obstacle */
-export const passes = (obstacle) => ['suspended', 'offline', 'no_quorum'].includes(obstacle ?? '')
+export const passes = (obstacle) =>
+  ['suspended', 'access_ended', 'offline', 'no_quorum'].includes(obstacle ?? '')
 
 /** @param {Obstacle} obstacle */
 export const titleOf = (obstacle) => titles.say(obstacle)

@@ -26,13 +26,16 @@ import { finishRevocations } from './revocations.js'
  */
 
 const PENDING = `roost-sign-in${PREFIX}`
-/** The fragments with which a page at another address hands a sign-in over. */
+/** The fragments with which a page at another address hands a sign-in over. The path of its own fragment follows. */
 const [START, START_ANEW] = ['#sign-in', '#sign-in-anew']
 
 const returned = new URLSearchParams(location.search)
 const isReturn = returned.has('code') || returned.has('error')
-const handedOver = [START, START_ANEW].find((fragment) => fragment === location.hash)
-if (isReturn || handedOver) history.replaceState(null, '', location.pathname)
+/** What follows the `#` of an address within a page, such as `/c/1`. */
+const pathIn = (/** @type {string} */ fragment) => /\/.*/.exec(fragment)?.[0] ?? ''
+const handedOver = [START, START_ANEW].find((fragment) => fragment + pathIn(location.hash) === location.hash)
+if (isReturn || handedOver)
+  history.replaceState(null, '', location.pathname + (pathIn(location.hash) && `#${pathIn(location.hash)}`))
 
 /** @param {string[]} [nodes] @returns {Promise<Options>} */
 export const readOptions = (nodes = []) => ask(nodes, 'GET', '/v1/sign-in')
@@ -46,7 +49,8 @@ export async function startSignIn(page, { url, nodes }, prompt) {
   // A later revocation of this device would end the new token too.
   await finishRevocations()
   // The provider returns to the configured address, and only a page there can read what this tab keeps.
-  if (url && !isHere(url)) return location.assign(`${url}/${page}${prompt ? START_ANEW : START}`)
+  if (url && !isHere(url))
+    return location.assign(`${url}/${page}${prompt ? START_ANEW : START}${pathIn(location.hash)}`)
   const body = { page, ...(prompt && { [prompt]: true }) }
   const { state, verifier, url: provider } = await ask(nodes, 'POST', '/v1/sign-in/start', { body })
   try {

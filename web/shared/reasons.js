@@ -13,7 +13,8 @@ const { say } = words(
     not_admitted: 'Your account does not have access. Ask your administrator to add it.',
     user_taken: 'Your user name is not available here. Ask your administrator for help.',
     invitation_ended: 'This invitation was already used, or has ended. Ask for a new one.',
-    access_ended: 'Your access has ended. Ask your administrator for help.',
+    guest: 'This is not possible for a guest.',
+    archived: 'This channel is archived.',
     credentials_needed: 'You were signed out, so you must enter your password. Sign in again.',
     credentials_not_asked:
       'The sign-in service did not ask for a password, and may still have the previous person’s session. Choose your own account.',
@@ -34,7 +35,8 @@ const { say } = words(
     not_admitted: '你的账号没有访问权限。请联系管理员添加。',
     user_taken: '你的用户名在这里不可用。请联系管理员。',
     invitation_ended: '此邀请已被使用或已失效。请索取新的邀请。',
-    access_ended: '你的访问权限已终止。请联系管理员。',
+    guest: '访客不能进行此操作。',
+    archived: '此频道已归档。',
     credentials_needed: '你已被退出登录，因此需要输入密码。请重新登录。',
     credentials_not_asked: '登录服务没有要求输入密码，可能仍保留着上一个人的会话。请选择你自己的账号。',
     provider_session_kept:

@@ -1,4 +1,4 @@
-// The dialog for the person's own account: profile, notifications, devices, language and sign-out.
+// The dialog for the person's own account: profile, notifications, quiet hours, devices, language and sign-out.
 
 import { el } from '../shared/dom.js'
 import { languageButton } from '../shared/language.js'
@@ -6,6 +6,7 @@ import { devicesSection } from './devices.js'
 import { notificationsSection } from './notifications.js'
 import { button, confirmFirst, dialog } from './parts.js'
 import { profileForm } from './profile.js'
+import { quietHoursSection } from './quiet-hours.js'
 import { read } from './stored.js'
 import { say } from './words.js'
 
@@ -25,6 +26,7 @@ export function openAccount(client, device, leave) {
     'account',
     profile.node,
     notificationsSection(client),
+    quietHoursSection(client),
     devices.node,
     el('div', { class: 'row part' }, languageButton(), signOut),
   )

@@ -5,6 +5,8 @@ import { live, onLanguage, tag } from '../shared/language.js'
 import { keepTrying, obstacleOf, obstacleText } from '../shared/obstacles.js'
 import { unaskedText } from '../shared/provider-parts.js'
 import { openAccount } from './account.js'
+import { linkOf, placeOfLink } from './address.js'
+import { followMessages } from './alerts.js'
 import { openClient, refreshOptions } from './cluster.js'
 import { followHistory } from './history.js'
 import { notificationOffer } from './notifications.js'
@@ -13,7 +15,6 @@ import { peopleFinder } from './people.js'
 import { ownName, portrait } from './profile.js'
 import { renew } from './session.js'
 import { read, updateSession } from './stored.js'
-import { closeNotifications, onNotificationClick } from './subscription.js'
 import { say } from './words.js'
 
 /** @typedef {import('../../sdk/roost.js').Roost} Roost */
@@ -27,6 +28,9 @@ import { say } from './words.js'
 /** How often to check whether the token is due for renewal. */
 const RENEWAL_CHECK_MS = 10 * 60 * 1_000
 
+/** The attributes that make the element a team's chat. */
+const FEATURES = ['channels', 'shortcuts', 'notifies', 'markdown', 'mention-all', 'show-ids']
+
 /** A line above the chat. @param {Node} says @param {Node[]} buttons */
 const banner = (says, ...buttons) =>
   el('div', { class: 'offer', role: 'alert' }, el('p', {}, says), ...buttons)
@@ -34,23 +38,24 @@ const banner = (says, ...buttons) =>
 /** @param {string} user @param {string} device @param {Events} events @returns {import('./main.js').View} */
 export function chatView(user, device, { refused, check, leave }) {
   const client = openClient(user, device)
-  const chat = el('roost-chat', { 'show-ids': true })
+  const chat = el('roost-chat')
+  for (const feature of FEATURES) chat.toggleAttribute(feature)
   const people = peopleFinder(client, relabel)
   chat.client = client
   chat.findPeople = people.find
-
-  const history = followHistory(chat, user)
-  chat.addEventListener('roost-open', ({ detail: target }) => {
-    if (target?.conversation) closeNotifications(target.conversation)
+  chat.linkOf = linkOf
+  chat.addEventListener('roost-link', (event) => {
+    const place = placeOfLink(event.detail.url)
+    if (!place) return
+    event.preventDefault()
+    chat.go(place)
   })
 
   const [face, name, notice] = [portrait(client), el('span', { dir: 'auto' }), el('div')]
   const purpose = el('span', { class: 'hidden-text' }, text('account'), ' ')
-  const account = el('button', { class: 'me', type: 'button' }, purpose, name, face.node)
-  account.onclick = () => {
-    history.cover()
-    openAccount(client, device, leave)
-  }
+  const guest = el('small', { class: 'hint', hidden: true }, text('guest'))
+  const account = el('button', { class: 'me', type: 'button' }, purpose, name, guest, face.node)
+  account.onclick = () => openAccount(client, device, leave)
   const bar = el('header', { class: 'bar' }, el('h1', {}, logo(26), 'Roost'), account)
 
   function relabel() {
@@ -64,13 +69,14 @@ export function chatView(user, device, { refused, check, leave }) {
   const outage = outageNotice(client, check)
   const stops = [
     face.stop,
-    history.stop,
+    followHistory(chat, user),
     outage.stop,
     onLanguage(relabel),
-    onNotificationClick(user, (conversation) => chat.open(conversation)),
+    followMessages(chat, client),
     client.profile(user).subscribe((profile) => {
       if (profile.name) updateSession(user, { name: profile.name })
       name.textContent = ownName(client)
+      guest.hidden = profile.kind !== 'guest'
     }),
     client.badge().subscribe((unread) => {
       document.title = unread ? `(${unread}) Roost` : 'Roost'

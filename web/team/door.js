@@ -127,7 +127,7 @@ export function doorView({ ended, isTaken, invitation, isCutOff, failure, check,
   function entrance() {
     const hasProvider = Boolean(options?.provider_pages.includes('chat'))
     // This person's own account leads nowhere, but somebody else may want to use the browser.
-    const isBarred = ended === 'suspended' || ended === 'account_deleted'
+    const isBarred = ended === 'suspended' || ended === 'account_deleted' || ended === 'access_ended'
     const needsLink = !isBarred && (!hasProvider || Boolean(read().session?.renewable))
     const label = say(isBarred ? 'otherAccount' : 'signIn')
     const [first, ...others] = providerButtons({ label, failure, offersOther: Boolean(ended), start: signIn })

@@ -36,6 +36,8 @@ let isBusy = false
 let accepted = ''
 /** The token and the refusal after which this tab has cleared the store. */
 let cleared = ''
+/** The address that an invitation's link has replaced in this tab, and whose it was. @type {{ hash: string, user?: string }} */
+let beforeInvitation = { hash: '' }
 
 /** @param {string} key @param {() => View} create */
 function replaceView(key, create) {
@@ -58,9 +60,16 @@ async function busy(label, work, failure) {
   show(failure)
 }
 
-const leave = () => busy('signingOut', signOut)
+function leave() {
+  // The address would lead the next person to this one's conversation.
+  if (location.hash.startsWith('#/')) history.replaceState(null, '', location.pathname)
+  busy('signingOut', signOut)
+}
 
-const dropInvitation = () => history.replaceState(history.state, '', location.pathname)
+function dropInvitation() {
+  const { hash, user } = beforeInvitation
+  if (location.hash.startsWith('#inv')) history.replaceState({ user }, '', location.pathname + hash)
+}
 
 /** Asks a node about the session, if there is one. It fails only if no node can tell. */
 async function check() {
@@ -130,9 +139,11 @@ async function start() {
 installWorker()
 onChange(() => show())
 browser.onChange(() => show())
-addEventListener('hashchange', () => {
+addEventListener('hashchange', ({ oldURL }) => {
+  const { hash } = new URL(oldURL)
+  if (!hash.startsWith('#inv')) beforeInvitation = { hash, user: read().session?.user }
   show()
-  check().catch(() => {})
+  if (location.hash.startsWith('#inv')) check().catch(() => {})
 })
 // The page may return from the back-forward cache, after another tab has signed out.
 addEventListener('pageshow', ({ persisted }) => persisted && location.reload())

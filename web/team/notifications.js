@@ -1,36 +1,48 @@
-// The controls that turn notifications on and off: an offer above the chat, and a switch in the account.
+// The controls that turn notifications on and off: an offer above the chat, and switches in the account.
+//
+// An open page notifies by itself. With a Web Push sender, the same switch also covers the closed page.
 
 import { el } from '../shared/dom.js'
-import { button, newAction, text } from './parts.js'
+import { live } from '../shared/language.js'
+import { notifies, sounds } from './alerts.js'
+import { advice, button, newAction, text } from './parts.js'
+import { playSound } from './sound.js'
 import { read, updateSession } from './stored.js'
-import { endSubscription, isSupported, subscribe } from './subscription.js'
+import { endSubscription, subscribe } from './subscription.js'
 
 /** @typedef {import('../../sdk/roost.js').Roost} Roost */
 
-let redrawOffer = () => {}
+/** Chromium has `Notification` also on plain HTTP, and refuses it there. */
+const isSupported = isSecureContext && 'Notification' in self
 
-/** It must be called from a click, since it asks for permission. @param {Roost} client @param {boolean} notifies */
-async function choose(client, notifies) {
-  if (notifies) {
-    if ((await Notification.requestPermission()) !== 'granted') throw { code: 'denied' }
-    // The client would wait for a connection without saying so.
-    if (client.status.value.state !== 'online') throw { code: 'lost' }
-    await subscribe(client)
-  } else {
-    await endSubscription()
-    client.setPush(null).catch(() => {})
-  }
-  updateSession(client.user, { notifies })
+let redrawOffer = () => {}
+let redrawSection = () => {}
+/** Why this page could not subscribe to push. @type {unknown} */
+let pushFailure
+
+/** Subscribes to push, if that is wanted and possible. The next connection repeats a failure. @param {Roost} client */
+async function keepSubscribed(client) {
+  const isWanted = notifies() && read().options?.web_push
+  pushFailure = isWanted && (await subscribe(client).catch((error) => error))
+  redrawSection()
 }
 
-const isOn = () => isSupported && Notification.permission === 'granted' && Boolean(read().session?.notifies)
+/** It must be called from a click, since it asks for permission. @param {Roost} client @param {boolean} isOn */
+async function choose(client, isOn) {
+  if (isOn && (await Notification.requestPermission()) !== 'granted') throw { code: 'denied' }
+  updateSession(client.user, { notifies: isOn })
+  // A browser's push service may take long, or be out of reach.
+  keepSubscribed(client)
+  if (isOn) return
+  await endSubscription()
+  client.setPush(null).catch(() => {})
+}
 
 /** A line that offers notifications until the person has decided. `start` is called with each connection. @param {Roost} client */
 export function notificationOffer(client) {
   const action = newAction('notifications')
-  /** @param {boolean} notifies @param {HTMLElement} pressed */
-  const decide = async (notifies, pressed) =>
-    (await action.run(() => choose(client, notifies), pressed)) && draw()
+  /** @param {boolean} isOn @param {HTMLElement} pressed */
+  const decide = async (isOn, pressed) => (await action.run(() => choose(client, isOn), pressed)) && draw()
   const node = el(
     'div',
     { class: 'offer', hidden: true },
@@ -40,40 +52,53 @@ export function notificationOffer(client) {
     action.node,
   )
   const draw = () => {
-    const { options, session } = read()
     node.hidden =
-      !isSupported ||
-      !options?.web_push ||
-      session?.notifies !== undefined ||
-      Notification.permission === 'denied'
+      !isSupported || read().session?.notifies !== undefined || Notification.permission === 'denied'
   }
   redrawOffer = draw
   draw()
   const start = () => {
     draw()
     // Browsers replace subscriptions, and a sign-out everywhere removes them from the cluster.
-    if (isOn()) subscribe(client).catch(() => {})
+    keepSubscribed(client)
   }
   return { node, start }
 }
 
-/** The account's switch; nothing if the cluster has no Web Push sender. @param {Roost} client */
+/** The account's switches for this browser. @param {Roost} client */
 export function notificationsSection(client) {
-  if (!read().options?.web_push) return undefined
   const action = newAction('notifications')
-  const toggle = el('input', { class: 'switch', type: 'checkbox', role: 'switch', checked: isOn() })
+  const [toggle, sound] = [0, 1].map(() => el('input', { class: 'switch', type: 'checkbox', role: 'switch' }))
+  const hint = el('p', { class: 'hint' })
+  const draw = () => {
+    toggle.checked = notifies()
+    sound.checked = sounds()
+    const isOnlyOpen = notifies() && (pushFailure || !read().options?.web_push)
+    hint.hidden = isSupported && !isOnlyOpen
+    hint.replaceChildren(
+      text(isSupported ? 'onlyWhileOpen' : 'e_no_worker'),
+      pushFailure ? live(() => ` ${advice(pushFailure)}`) : '',
+    )
+  }
   toggle.disabled = !isSupported
   toggle.onclick = () => !action.isRunning
   toggle.onchange = async () => {
     await action.run(() => choose(client, toggle.checked), toggle)
-    toggle.checked = isOn()
+    draw()
     redrawOffer()
   }
+  sound.onchange = () => {
+    updateSession(client.user, { sounds: sound.checked })
+    if (sound.checked) playSound()
+  }
+  redrawSection = () => action.isRunning || draw()
+  draw()
   return el(
     'div',
     { class: 'part' },
     el('label', { class: 'row' }, text('notifications'), toggle),
-    !isSupported && el('p', { class: 'hint' }, text('e_no_worker')),
+    hint,
     action.node,
+    el('label', { class: 'row' }, text('sound'), sound),
   )
 }

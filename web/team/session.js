@@ -46,7 +46,8 @@ export async function begin({ user, token, expires_at_ms, renewable, credentials
   const { session: before, absent } = read()
   const { device, signOuts } = browser.read()
   const displaced = before?.user === user ? undefined : before
-  const kept = { since_ms: Date.now(), device, signOuts, notifies: displaced ? undefined : before?.notifies }
+  const { notifies, sounds } = (!displaced && before) || {}
+  const kept = { since_ms: Date.now(), device, signOuts, notifies, sounds }
   update({
     session: { user, token, expires_at_ms, renewable, credentials_not_asked, ...kept },
     attempt: randomId(),
@@ -136,7 +137,7 @@ export async function clearAfterRefusal(session) {
   const { user, refusal } = session
   if (refusal !== 'account_deleted')
     return void (await Promise.allSettled([clearCache({ user, name: PREFIX }), stopNotifying()]))
-  updateSession(user, { name: undefined, notifies: undefined })
+  updateSession(user, { name: undefined, notifies: undefined, sounds: undefined })
   update({ leaving: { user, device: deviceOf(session), erases: true } })
   await finishLeaving()
 }

@@ -12,6 +12,7 @@ import { record } from '../shared/record.js'
  * @property {import('../shared/obstacles.js').Obstacle} [refusal] why a node has refused the token. That is kept, since
  *   the end of a suspension makes it valid again
  * @property {boolean} [notifies]
+ * @property {boolean} [sounds]
  * @property {boolean} [hasAskedToPersist]
  * @typedef {import('../shared/provider.js').SignedIn & Kept} Session
  * @typedef {object} Stored

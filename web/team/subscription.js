@@ -1,4 +1,4 @@
-// The page's service worker, its Web Push subscription, and the notifications that it shows while the page is closed.
+// The page's service worker, its Web Push subscription, and the notifications that it or the page shows.
 //
 // The client's `subscribePush` registers a worker of its own, which this page's Trusted Types policy does not allow.
 
@@ -17,11 +17,14 @@ const RENEWAL = `roost-renewal${SCOPE}`
 
 /** Missing on plain HTTP. @type {ServiceWorkerContainer | undefined} */
 const workers = navigator.serviceWorker
-export const isSupported = Boolean(workers && 'PushManager' in self && 'Notification' in self)
+
+/** @typedef {{ user: string, conversation: string, seq?: number }} Subject what a notification is about */
 
 /** Nothing if the browser refuses a worker, as for a certificate that it does not trust. @type {Promise<ServiceWorkerRegistration | undefined> | undefined} */
 let registration
 let deliverClick = () => {}
+/** The notifications that the page has shown itself, for lack of a worker. @type {Set<Notification>} */
+const ownNotifications = new Set()
 /** The client for which this page has subscribed. @type {import('../../sdk/roost.js').Roost | undefined} */
 let subscriber
 
@@ -31,9 +34,7 @@ export function installWorker() {
   workers.addEventListener('message', ({ data, ports: [port] }) => {
     if (data?.type === 'roost-resubscribe' && subscriber?.status.value.state === 'online')
       subscribe(subscriber).then(() => port.postMessage('done'), reportError)
-    if (data?.type !== 'roost-notification' || !data.conversation) return
-    sessionStorage.setItem(CLICKED, JSON.stringify(data))
-    deliverClick()
+    if (data?.type === 'roost-notification' && data.conversation) noteClick(data)
   })
   const policy = Reflect.get(self, 'trustedTypes')?.createPolicy('worker', { createScriptURL: () => SCRIPT })
   registration = workers.register(policy?.createScriptURL('') ?? SCRIPT, { scope: SCOPE }).then(
@@ -48,12 +49,18 @@ export function installWorker() {
 
 const existing = async () => workers?.getRegistration(SCOPE).catch(() => undefined)
 
-/** @param {string} user @param {(conversation: string) => void} open @returns {() => void} stops it */
+/** @param {Subject} subject */
+function noteClick(subject) {
+  sessionStorage.setItem(CLICKED, JSON.stringify(subject))
+  deliverClick()
+}
+
+/** @param {string} user @param {(clicked: Subject) => void} open @returns {() => void} stops it */
 export function onNotificationClick(user, open) {
   deliverClick = () => {
     const clicked = JSON.parse(sessionStorage.getItem(CLICKED) ?? 'null')
     sessionStorage.removeItem(CLICKED)
-    if (clicked?.user === user) open(clicked.conversation)
+    if (clicked?.user === user) open(clicked)
   }
   try {
     deliverClick()
@@ -65,16 +72,49 @@ export function onNotificationClick(user, open) {
   }
 }
 
+/** It replaces the one of the same conversation, as a push does. @param {string} title @param {NotificationOptions} content @param {Subject} subject */
+export async function showNotification(title, content, subject) {
+  const data = { type: 'roost-notification', ...subject }
+  const options = {
+    ...content,
+    data,
+    tag: subject.conversation,
+    renotify: true,
+    icon: ownUrl('/web/team/icon-192.png'),
+  }
+  const worker = await existing()
+  // Phones show only a worker's notifications.
+  if (worker?.active) return worker.showNotification(title, options)
+  await closeNotifications(subject.conversation)
+  const notification = new Notification(title, options)
+  ownNotifications.add(notification)
+  notification.onclose = () => ownNotifications.delete(notification)
+  notification.onclick = () => {
+    focus()
+    notification.close()
+    noteClick(subject)
+  }
+}
+
 /** @param {string} [conversation] by default all */
-export async function closeNotifications(conversation) {
-  const shown = await (await existing())?.getNotifications?.({ tag: conversation })
-  for (const notification of shown ?? []) notification.close()
+export async function shownNotifications(conversation) {
+  const ofWorker = await (await existing())?.getNotifications?.({ tag: conversation }).catch(() => [])
+  return [...(ofWorker ?? []), ...[...ownNotifications].filter(({ tag }) => tag === (conversation ?? tag))]
+}
+
+/** @param {string} [conversation] by default all @param {(seq: number) => boolean} [isObsolete] by default all */
+export async function closeNotifications(conversation, isObsolete = () => true) {
+  for (const notification of await shownNotifications(conversation)) {
+    if (!isObsolete(notification.data?.seq)) continue
+    ownNotifications.delete(notification)
+    notification.close()
+  }
 }
 
 /** Removes the shown notifications, and the worker's copy of the token. */
 export async function stopNotifying() {
   subscriber = undefined
-  if (isSupported) await Promise.allSettled([closeNotifications(), caches.delete(RENEWAL)])
+  await Promise.allSettled([closeNotifications(), self.caches?.delete(RENEWAL)])
 }
 
 /** Also ends this browser's subscription, so that the next person gets none of the last one's notifications. */
@@ -97,6 +137,7 @@ export async function subscribe(client) {
   const subscription = await pushManager
     .subscribe({ userVisibleOnly: true, applicationServerKey: key })
     .catch(() => Promise.reject({ code: 'no_push_service' }))
+  if (!read().session?.notifies) return void (await subscription.unsubscribe())
   await client.setPush(JSON.stringify(subscription), sender)
   subscriber = client
   // A full storage must not keep notifications off.

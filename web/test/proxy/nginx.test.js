@@ -173,11 +173,13 @@ test('under a prefix, a provider signs a person in to both pages, and asks again
   const options = `--url ${base} --issuer ${provider.issuer} --client-id ${CLIENT.id} --users it --admins it`
   await runScript(`roost sign-in set ${options}`, cluster, { ROOST_SIGN_IN_SECRET: CLIENT.secret })
 
-  const chat = await visit(browser, `${base}/chat`)
+  const chat = await visit(browser, `${base}/chat#/to/gil`)
   test.after(() => chat.close())
   await press(chat, 'Sign in')
   await logIn(chat, 'fay')
   await signedInAs(chat, 'Fay Orr')
+  await chat.locator('textarea').waitFor()
+  assert.equal(chat.url(), `${base}/chat#/to/gil`)
   const admin = await chat.context().newPage()
   await admin.goto(`${base}/console`)
   const signIn = admin.getByRole('button', { name: /^Sign in with your/ })

@@ -163,9 +163,9 @@ test('a notification arrives while the page is closed, its click opens the conve
 
   await connection(page, 'online')
   await page.locator('.me').click()
-  await page.getByRole('switch').uncheck()
+  await page.getByRole('switch', { name: 'Notifications' }).uncheck()
   await until('it is off', async () => !(await service()))
-  await page.getByRole('switch').check()
+  await page.getByRole('switch', { name: 'Notifications' }).check()
   await until('it is on', service)
 
   await page.goto(await invite('dan', 'Dan'))

@@ -41,8 +41,8 @@ await roost(
 await roost('policy', 'directory=anyone')
 
 /** @param {string} account @param {string} [at] the origin at which the person begins @param {import('playwright-core').BrowserContextOptions} [options] */
-async function signIn(account, at = origin, options = {}) {
-  const page = await visit(browser, `${at}/chat`, options)
+async function signIn(account, at = origin, options = {}, fragment = '') {
+  const page = await visit(browser, `${at}/chat${fragment}`, options)
   await press(page, 'Sign in')
   await logIn(page, account)
   await signedInAs(page, provider.accounts[account].name)
@@ -57,18 +57,23 @@ async function restart(id) {
 }
 
 test('three people find each other, and chat with files while the leader is killed', async () => {
-  // Ann begins at another node than the configured one.
-  const ann = await signIn('ann', `http://${cluster.addresses[1]}`)
-  assert.equal(ann.url(), `${origin}/chat`)
+  // Ann begins at another node than the configured one, with a link.
+  const ann = await signIn('ann', `http://${cluster.addresses[1]}`, {}, '#/to/bob')
+  assert.equal(ann.url(), `${origin}/chat#/to/bob`)
+  await ann.locator('textarea').waitFor()
   const bob = await signIn('bob')
   const cat = await accept(await visit(browser, await invite('cat', 'Cat Wu')), 'Cat Wu')
   const people = [ann, bob, cat]
-  await press(ann, 'New group')
-  await ann.getByLabel('Group name').fill('Night watch')
+  await press(ann, 'New channel')
+  await ann.getByLabel('Channel name').fill('Night watch')
+  await press(ann, 'Create')
+  await press(ann, 'Details')
+  await press(ann, 'Add members')
   for (const name of ['Bob Ray', 'Cat Wu']) await ann.getByRole('checkbox', { name }).click()
   await audit(ann, 'team-group')
-  await press(ann, 'Create')
-  await ann.locator('textarea').waitFor()
+  await press(ann, 'Add')
+  await ann.getByRole('heading', { name: '3 members' }).waitFor()
+  await press(ann, 'Close')
   await startChat(ann, 'ray', 'Bob Ray')
   await write(ann, 'Do you have a minute?')
   await bob.getByRole('option', { name: 'Do you have a minute?' }).waitFor()

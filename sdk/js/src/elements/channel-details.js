@@ -31,7 +31,7 @@ export function drawAbout(context, channel) {
   const topic = topicOfChannel(channel)
   return h(
     'div',
-    { class: 'about' },
+    { class: 'described' },
     topic && h('p', { dir: 'auto' }, topic),
     h('p', { class: 'aside' }, traitsOf(context, channel)),
   )

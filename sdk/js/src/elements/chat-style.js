@@ -317,6 +317,11 @@ export const CHAT_STYLE = `
   flex: none;
 }
 
+.details > .topic + .detail:not(.online, :empty)::before {
+  margin-inline-end: 8px;
+  content: "·";
+}
+
 .topic,
 .forwarded {
   overflow: hidden;

@@ -92,7 +92,7 @@ dialog.sheet .actions {
   gap: 0 16px;
 }
 
-.about {
+.described {
   white-space: pre-wrap;
 }
 

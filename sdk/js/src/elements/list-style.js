@@ -70,6 +70,23 @@ export const LIST_STYLE = `
   font-weight: 600;
 }
 
+/* The mark of a guest or bot stays in sight, also after a namesake's ID. */
+.title:has(.named) {
+  display: flex;
+  gap: 0.3em;
+}
+
+.title:has(.named) > * {
+  min-width: 0;
+  overflow: hidden;
+  text-overflow: ellipsis;
+}
+
+.chat > .title > .named {
+  flex: 1 1 50%;
+  min-width: 4em;
+}
+
 .said {
   grid-area: said;
   color: var(--_ink-2);

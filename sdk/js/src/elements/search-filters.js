@@ -62,7 +62,6 @@ export class SearchFilters {
       ...this.#labels.map(([, text, field]) => el('label', { class: 'labelled' }, text, field)),
       this.#suggestions,
     ),
-    this.#senders,
   )
   element = el('div', { class: 'filters', part: 'search-filters' }, this.#scope, this.#details)
   /** The senders of hits, and the members of searched groups. @type {Set<string>} */
@@ -81,6 +80,7 @@ export class SearchFilters {
   constructor(context, changed) {
     this.#context = context
     this.#changed = changed
+    this.#sender.parentElement?.after(this.#senders)
     this.#finder = new PeopleSearch(context)
     this.#details.ontoggle = context.changed
     this.element.onchange = ({ target }) => {

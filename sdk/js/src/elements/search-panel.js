@@ -7,6 +7,8 @@ import { el, hasFocus, icon, isComposing, label } from './dom.js'
 import { causeText, reasonText } from './error-words.js'
 import { textOf } from './facts.js'
 import { marked, markedName } from './marks.js'
+import { drawName } from './portrait.js'
+import { render } from './render.js'
 import { keyOf, Results } from './results.js'
 import { Rows } from './rows.js'
 import { SearchFilters } from './search-filters.js'
@@ -282,17 +284,14 @@ export class SearchPanel {
         { class: contextWidth === CONTEXT_WIDTH ? 'excerpt' : 'excerpt short', dir: 'auto' },
         ...pieces,
       )
+    const sender = el('b')
+    render(sender, [drawName(context, message.sender)])
     const isChosen = keyOf(message) === this.#chosen
     node.className = 'hit'
     node.part.value = isChosen ? 'result selected' : 'result'
     node.ariaSelected = String(isChosen)
     node.replaceChildren(
-      el(
-        'span',
-        { class: 'origin' },
-        el('b', {}, name),
-        ...place.flatMap((text) => [' · ', el('span', {}, text)]),
-      ),
+      el('span', { class: 'whence' }, sender, ...place.flatMap((text) => [' · ', el('span', {}, text)])),
       el('span', { class: 'when' }, whenOf(context, message)),
     )
     if (message.body || !file)

@@ -62,9 +62,13 @@ export const SEARCH_STYLE = `
   font-size: 1em;
 }
 
-.senders:not(:empty) {
-  padding-bottom: 8px;
+.senders {
+  grid-column: 1 / -1;
   color: var(--_ink-2);
+}
+
+.senders:empty {
+  display: none;
 }
 
 .count:not(:empty),
@@ -128,14 +132,14 @@ export const SEARCH_STYLE = `
   outline-offset: -2px;
 }
 
-.origin {
+.whence {
   overflow: hidden;
   color: var(--_ink-2);
   text-overflow: ellipsis;
   white-space: nowrap;
 }
 
-.origin b {
+.whence b {
   color: var(--_ink);
   font-weight: 600;
 }
