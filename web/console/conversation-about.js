@@ -8,13 +8,14 @@ import { definitionList } from './parts.js'
 import { nameOf } from './people.js'
 import { count } from './words.js'
 import { say } from './words-members.js'
+import { say as team } from './words-team.js'
 
 /**
  * @typedef {{
  *   kind: 'direct' | 'group' | 'channel', name: string | null, picture?: string | null, data?: Record<string, string>,
  *   pins?: number[], terms?: Terms, banned?: string[], label?: string, labels?: Record<string, string>,
  * }} Conversation
- * @typedef {Partial<Record<(typeof PERMISSIONS)[number] | 'history', string>> & { slow_ms?: number, managed?: boolean }} Terms
+ * @typedef {Partial<Record<(typeof PERMISSIONS)[number] | 'history' | 'join', string>> & { slow_ms?: number, managed?: boolean, listed?: boolean }} Terms
  * @typedef {[string, import('../shared/dom.js').Child]} Property
  */
 
@@ -32,6 +33,7 @@ const PERMISSIONS = /** @type {const} */ ([
   'leave',
   'clear',
   'delete',
+  'mention_all',
 ])
 
 /** @param {Conversation} conversation @returns {Property[]} */
@@ -44,6 +46,8 @@ function termsOf({ kind, terms = {} }) {
     const name = say(act === 'change' && terms.pin ? 'may_rename' : `may_${act}`)
     if (who) properties.push([name, say(who === 'admins' || who === 'backend' ? who : 'all')])
   }
+  if (terms.join === 'anyone')
+    properties.push([team('who_joins'), team(terms.listed ? 'joins_listed' : 'joins_anyone')])
   if (terms.slow_ms)
     properties.push([say('slow_mode'), say('slow_every', { n: String(terms.slow_ms / 1_000) })])
   if (kind !== 'direct')

@@ -1,5 +1,5 @@
-// The console's conversation page: messages, members and details, with actions to recall a message and delete the
-// conversation.
+// The console's conversation page: messages, members and details, with actions to recall a message and to archive or
+// delete the conversation.
 
 import { openDialog } from '../../sdk/elements/dialog.js'
 import { isolate } from '../../sdk/elements/direction.js'
@@ -15,6 +15,7 @@ import { loadPeople, nameOf, person } from './people.js'
 import { SequenceList } from './sequence.js'
 import { nearMatches, similarConversations } from './unknown.js'
 import { count, duration, say, time } from './words.js'
+import { say as team } from './words-team.js'
 
 /** @typedef {import('./body.js').Message} Message */
 
@@ -26,6 +27,7 @@ export function conversationView({ api }, conversation, query) {
   const summary = el('p', { class: 'summary numbers' })
   const failure = el('div')
   const deleteButton = el('button', { class: 'button danger', type: 'button', hidden: true }, say('finish'))
+  const archiveButton = el('button', { class: 'button', type: 'button', hidden: true })
   const files = filesButton(api, { conversation })
   let renderedJson = ''
 
@@ -95,6 +97,18 @@ export function conversationView({ api }, conversation, query) {
     if (done) loadDetails()
   }
 
+  /** @param {'archive' | 'unarchive'} action */
+  async function setArchived(action) {
+    const done = await confirmChange({
+      title: team(`${action}_title`, { name: heading.textContent ?? conversation }),
+      says: team(`${action}_says`),
+      action: team(action),
+      danger: false,
+      run: () => api.change('PATCH', base, { terms: { archived: action === 'archive' } }),
+    })
+    if (done) loadDetails()
+  }
+
   /** @param {any} details */
   function show(details) {
     /** @type {string[]} */
@@ -104,7 +118,10 @@ export function conversationView({ api }, conversation, query) {
     detailsView.show(details)
     const memberNames = users.map(nameOf).map(isolate).join(' · ')
     setText(heading, details.name ?? (details.kind === 'direct' ? memberNames : conversation))
-    setText(kind, say(/** @type {'group'} */ (details.kind)))
+    const isArchived = Boolean(details.terms?.archived)
+    setText(kind, say(/** @type {'group'} */ (details.kind)) + (isArchived ? ` · ${team('archived')}` : ''))
+    setText(archiveButton, `${team(isArchived ? 'unarchive' : 'archive')}…`)
+    archiveButton.onclick = () => setArchived(isArchived ? 'unarchive' : 'archive')
     const ttl = details.retention?.ttl_ms
     const parts = [
       ...(heading.textContent === conversation ? [] : [conversation]),
@@ -138,6 +155,7 @@ export function conversationView({ api }, conversation, query) {
     if (json !== renderedJson) return
     for (const part of [summary, files, columns]) part.hidden = isNotFound(error)
     deleteButton.hidden = Boolean(error)
+    archiveButton.hidden = Boolean(error) || kind === 'direct'
     if (!error) show(details)
     failure.replaceChildren(
       ...(error ? [isNotFound(error) ? await notFoundNotice() : errorNotice(error, refresh)] : []),
@@ -176,7 +194,7 @@ export function conversationView({ api }, conversation, query) {
       'header',
       { class: 'title' },
       el('div', {}, kind, heading),
-      el('div', { class: 'actions' }, files, deleteButton),
+      el('div', { class: 'actions' }, files, archiveButton, deleteButton),
     ),
     summary,
     failure,

@@ -2,6 +2,7 @@
 
 import { el } from '../shared/dom.js'
 import { confirmChange, newAction, watchView } from './confirm.js'
+import { conversationField } from './conversation-field.js'
 import { input, labelled } from './fields.js'
 import { draft } from './kept.js'
 import { copyable, definitionList, errorNotice, nodeSentence, table } from './parts.js'
@@ -9,6 +10,7 @@ import { peopleList } from './people-list.js'
 import { INVITATIONS, invitationSections, slips } from './slips.js'
 import { say as common, count, duration } from './words.js'
 import { say } from './words-invitations.js'
+import { say as team } from './words-team.js'
 
 /** @typedef {import('./api.js').Api} Api */
 /** @typedef {import('./people-list.js').Invitee} Invitee */
@@ -32,16 +34,50 @@ export function invitationsView({ api }, user = '') {
     { class: 'record inviting' },
     el('header', { class: 'title' }, el('h1', { tabIndex: -1 }, say('title'))),
     el('p', { class: 'summary' }, say('says')),
-    el('div', { class: 'ways' }, one, inviteForm(api, say('invite_all'), peopleList(api))),
+    el('div', { class: 'ways' }, one, inviteForm(api, say('invite_all'), peopleList(api)), guestForm(api)),
     ...invitationSections(api),
     settingsCard(api),
   )
   return { node, title: say('title'), stop: () => {} }
 }
 
+/** @param {Api} api */
+function guestForm(api) {
+  const id = input({ name: 'guest', required: true, pattern: '.*\\S.*', autocapitalize: 'none' })
+  const name = input({ name: 'guest_name', dir: 'auto' })
+  const conversations = conversationField(api, team('guest_in'), 'checkbox')
+  // Swedish writes dates as the field does.
+  const lastDay = input({
+    type: 'date',
+    required: true,
+    min: new Date().toLocaleDateString('sv'),
+    max: '9999-12-31',
+  })
+  const form = inviteForm(api, team('invite_guest'), {
+    parts: [
+      labelled(team('guest_id'), id),
+      labelled(team('guest_name'), name),
+      conversations.node,
+      labelled(team('last_day'), lastDay),
+    ],
+    people: async () => [{ user: id.value.trim(), name: name.value }],
+    guest: () => ({
+      conversations: conversations.chosen(),
+      until_ms: new Date(`${lastDay.value}T00:00`).setHours(24),
+    }),
+    clear: () => {
+      typed.clear()
+      form.reset()
+      conversations.clear()
+    },
+  })
+  const typed = draft('invite a guest', form)
+  return form
+}
+
 /**
  * @param {Api} api @param {string} label
- * @param {{ parts: HTMLElement[], people: () => Promise<Invitee[]>, clear: () => void }} source
+ * @param {{ parts: HTMLElement[], people: () => Promise<Invitee[]>, guest?: () => object, clear: () => void }} source
  */
 function inviteForm(api, label, source) {
   const inviting = newAction(() => say('title'))
@@ -51,7 +87,12 @@ function inviteForm(api, label, source) {
   /** @param {Invitee[]} people @param {string[]} confirmed the IDs of existing users */
   async function send(people, confirmed) {
     const refreshIfLate = watchView()
-    const { invitations, advice } = await api.change('POST', INVITATIONS, { people, confirmed, qr: true })
+    const { invitations, advice } = await api.change('POST', INVITATIONS, {
+      people,
+      confirmed,
+      guest: source.guest?.(),
+      qr: true,
+    })
     /** @param {import('./slips.js').Slip} slip @param {number} index */
     const marked = (slip, index) => ({
       ...slip,
@@ -68,7 +109,11 @@ function inviteForm(api, label, source) {
     const people = await source.people()
     if (!people.length) return () => say('nobody')
     /** @type {{ existing?: ExistingUser[] }} */
-    const { existing = [] } = await api.change('POST', INVITATIONS, { people, dry_run: true })
+    const { existing = [] } = await api.change('POST', INVITATIONS, {
+      people,
+      guest: source.guest?.(),
+      dry_run: true,
+    })
     if (!existing.length) return send(people, [])
     confirmExisting(people, existing, send).then(() => inviting.node.replaceChildren())
     return () => say('unconfirmed')

@@ -7,12 +7,13 @@
 import { isolate } from '../../sdk/elements/direction.js'
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
+import { say } from './words-team.js'
 
 /**
- * @typedef {{ id: string, name?: string }} Named
+ * @typedef {{ id: string, name?: string, kind?: 'guest' | 'bot' }} Named
  * @typedef {Named & {
  *   state: 'unknown' | 'named' | 'invited' | 'active' | 'deleted', suspended: boolean, last_seen_at_ms: number | null,
- *   similar: Named[],
+ *   similar: Named[], guest_until_ms?: number,
  * }} Person
  */
 
@@ -24,7 +25,7 @@ const MAX_CACHED = 20_000
 
 /** @type {import('./api.js').Api} */
 let api
-/** @type {Map<string, { name?: string, at: number }>} */
+/** @type {Map<string, Omit<Named, 'id'> & { at: number }>} */
 const names = new Map()
 /** The lookups that have not finished, by ID. @type {Map<string, Promise<unknown>>} */
 const pending = new Map()
@@ -37,9 +38,9 @@ export function usePeopleOf(client) {
 }
 
 /** Notes a name that another response had. @param {Named} person */
-export function noteName({ id, name }) {
+export function noteName({ id, name, kind }) {
   names.delete(id)
-  names.set(id, { name: name?.trim(), at: Date.now() })
+  names.set(id, { name: name?.trim(), kind, at: Date.now() })
   if (names.size > MAX_CACHED) names.delete(/** @type {string} */ (names.keys().next().value))
 }
 
@@ -85,7 +86,8 @@ function ownName(id) {
 /** Such as "Ann Lee (ann)", as far as the name is loaded. @param {string} id */
 export function nameOf(id) {
   const name = ownName(id)
-  return name ? `${isolate(name)} (${isolate(id)})` : id
+  const kind = names.get(id)?.kind
+  return (name ? `${isolate(name)} (${isolate(id)})` : id) + (kind ? ` [${say(kind)}]` : '')
 }
 
 /** The ID is set apart, since a name can imitate one. @param {string} id */
@@ -96,10 +98,12 @@ export function person(id) {
     node.title = name ? nameOf(id) : ''
     const parts = [el('span', { dir: 'auto' }, name), ' ', el('span', { class: 'id' }, `(${isolate(id)})`)]
     node.replaceChildren(...(name ? parts : [el('span', {}, id)]))
+    const kind = names.get(id)?.kind
+    if (kind) node.append(' ', el('b', { class: 'badge' }, say(kind)))
   }
-  const shown = ownName(id)
+  const shown = nameOf(id)
   draw()
-  loadPeople([id]).then(() => ownName(id) === shown || draw())
+  loadPeople([id]).then(() => nameOf(id) === shown || draw())
   return node
 }
 

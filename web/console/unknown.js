@@ -52,8 +52,8 @@ export const stateNote = (found) =>
     nearMatches(found.similar.map((match) => personLink(match.id))),
   )
 
-/** Links to the groups and channels that a text may mean. It never fails. @param {import('./api.js').Api} api @param {string} text */
-export async function similarConversations(api, text) {
+/** The groups and channels that a text may mean. It never fails. @param {import('./api.js').Api} api @param {string} text */
+export async function findConversations(api, text) {
   const filters = [{ name_prefix: text }, { prefix: text.toLowerCase() }]
   const pages = await Promise.all(
     filters.map((filter) =>
@@ -64,7 +64,14 @@ export async function similarConversations(api, text) {
   )
   /** @type {Named[]} */
   const found = pages.flatMap((page) => page?.conversations ?? [])
-  return [...new Map(found.map(({ id, name }) => [id, name]))].map(([id, name]) =>
-    el('a', { href: path`#/conversations/${id}` }, name ? `${isolate(name)} (${isolate(id)})` : id),
-  )
+  return [...new Map(found.map((one) => [one.id, one])).values()]
 }
+
+/** @param {Named} conversation */
+export const conversationName = ({ id, name }) => (name ? `${isolate(name)} (${isolate(id)})` : id)
+
+/** Links to those. @param {import('./api.js').Api} api @param {string} text */
+export const similarConversations = async (api, text) =>
+  (await findConversations(api, text)).map((one) =>
+    el('a', { href: path`#/conversations/${one.id}` }, conversationName(one)),
+  )

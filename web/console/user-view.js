@@ -13,6 +13,7 @@ import { queueSection } from './queue.js'
 import { stateNote } from './unknown.js'
 import { count, say, time } from './words.js'
 import { say as access } from './words-access.js'
+import { say as team } from './words-team.js'
 
 /**
  * @typedef {{
@@ -50,7 +51,14 @@ export function userView({ api }, user) {
   let renderedJson = ''
   /** @param {import('./people.js').Person} found @param {number | null} suspendedAt */
   function showState(found, suspendedAt) {
-    const json = JSON.stringify([found.state, found.name, found.similar, suspendedAt])
+    const json = JSON.stringify([
+      found.state,
+      found.name,
+      found.similar,
+      found.kind,
+      found.guest_until_ms,
+      suspendedAt,
+    ])
     if (json === renderedJson) return
     renderedJson = json
     heading.replaceChildren(person(user))
@@ -58,10 +66,14 @@ export function userView({ api }, user) {
     const suspension =
       isSuspended &&
       access(found.state === 'unknown' ? 'suspended_in_advance' : 'suspended', { time: time(suspendedAt) })
+    const until = found.guest_until_ms
+    const guest = until && team(until > Date.now() ? 'guest_until' : 'guest_ended', { time: time(until) })
     notes.replaceChildren(
-      ...[stateNote(found), suspension && el('p', { class: 'note warn' }, suspension)].flatMap(
-        (note) => note || [],
-      ),
+      ...[
+        stateNote(found),
+        guest && el('p', { class: 'note' }, guest),
+        suspension && el('p', { class: 'note warn' }, suspension),
+      ].flatMap((note) => note || []),
     )
     data.hidden = found.state === 'unknown' || found.state === 'deleted'
     const hadFocus = actions.node.contains(document.activeElement)

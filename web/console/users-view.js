@@ -14,7 +14,7 @@ import { say as common, time } from './words.js'
 import { say as access } from './words-access.js'
 import { say } from './words-moderation.js'
 
-/** @typedef {{ id: string, profile: { name?: string }, suspended: boolean, last_seen_at_ms: number | null }} User */
+/** @typedef {{ id: string, profile: Omit<import('./people.js').Named, 'id'>, suspended: boolean, last_seen_at_ms: number | null }} User */
 
 const PAGE = 50
 /** The pause in typing after which the list follows. */
@@ -90,7 +90,7 @@ export function usersView({ api }, query) {
 
 /** @param {import('./api.js').Api} api @param {User} user @param {(entry: HTMLElement) => void} remove */
 function row(api, { id, profile, suspended, last_seen_at_ms: seen }, remove) {
-  noteName({ id, name: profile.name })
+  noteName({ id, name: profile.name, kind: profile.kind })
   const badge = el('span', { class: 'badge warn' }, say('suspended'))
   const toggle = el('button', { class: 'button small', type: 'button' })
 

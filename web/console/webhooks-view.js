@@ -1,9 +1,10 @@
 // The console's webhooks page: each one's URL, events and delivery status, with buttons to create, pause, replay and
-// remove.
+// remove. The incoming webhooks follow.
 
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
 import { confirmChange, newAction } from './confirm.js'
+import { incomingSection } from './incoming-webhooks.js'
 import { button, copyable, definitionList, errorNotice, poll, setText, updateDefinitions } from './parts.js'
 import { loadPeople, nameOf } from './people.js'
 import { secretBoxes } from './secrets.js'
@@ -32,6 +33,7 @@ export function webhooksView({ api, watch }) {
     copyable('roost webhook set shop https://shop.example/roost'),
   )
   const failure = el('div')
+  const incoming = incomingSection(api)
   const create = button(say('create'), () => createWebhook(api).then(load), 'primary')
   const node = el(
     'div',
@@ -42,6 +44,7 @@ export function webhooksView({ api, watch }) {
     failure,
     emptyNotice,
     list,
+    ...incoming.nodes,
   )
 
   /** @param {Webhook[]} webhooks */
@@ -73,7 +76,7 @@ export function webhooksView({ api, watch }) {
   }
 
   load()
-  return { node, stop: poll(load), title: say('title') }
+  return { node, stop: poll(() => Promise.all([load(), incoming.load()])), title: say('title') }
 }
 
 /** One webhook. @param {string} id @param {import('./api.js').Api} api @param {() => void} changed */

@@ -185,6 +185,51 @@ test('a token is for the trimmed ID, says if that is new, and is refused for a d
   assert.equal(await page.locator('.secret').count(), 2)
 })
 
+test('an operator invites a guest into a conversation, gives it an incoming webhook, and archives it', async () => {
+  const { conversation } = await backend.act('ann', 'create_conversation', {
+    kind: 'group',
+    name: 'Dock',
+    members: [],
+  })
+  await go('invite')
+  await page.getByLabel('ID of a guest').fill('gus')
+  await page.getByLabel('The guest’s name').fill('Gus Orr')
+  await page.getByLabel('Conversations that the guest sees').fill('Do')
+  await page.getByRole('checkbox', { name: 'Dock' }).check()
+  await page.getByLabel('Last day of access').fill(`${new Date().getFullYear() + 1}-03-01`)
+  await press('Invite guest')
+  await slips.getByRole('heading', { name: 'Gus Orr' }).waitFor()
+  await go('users/gus')
+  await page.getByText('This guest has access until').waitFor()
+
+  await go('webhooks')
+  await press('New incoming webhook…')
+  await page.getByLabel('Posts as').fill('Alerts')
+  await page.getByLabel('Posts to').fill('Dock')
+  await page.getByRole('radio', { name: 'Dock' }).check()
+  await press('Create')
+  const { pathname } = new URL(await page.locator('.secret code').innerText())
+  const post = () =>
+    fetch(`http://${nodes.addresses[0]}${pathname}`, { method: 'POST', body: '{"text":"Disk full"}' })
+  assert.equal((await post()).status, 200)
+  await page.getByRole('row', { name: 'Alerts' }).waitFor()
+  await audit(page, 'console-incoming')
+  await page.getByRole('button', { name: 'Revoke… Alerts' }).click()
+  await press('Revoke')
+  await page.getByText('There are none').waitFor()
+  assert.equal((await post()).ok, false)
+  assert.equal(await page.locator('.secret').count(), 0)
+
+  await go(`conversations/${conversation}`)
+  for (const [name, mark] of Object.entries({ Alerts: 'bot', 'Gus Orr': 'guest' }))
+    await page.locator('.person', { hasText: name }).locator('.badge', { hasText: mark }).first().waitFor()
+  await press('Archive…')
+  await press('Archive')
+  await page.getByRole('button', { name: 'Unarchive…' }).waitFor()
+  await assert.rejects(backend.act('ann', 'send', { conversation, body: 'late' }), { reason: 'archived' })
+  assert.deepEqual(unexpectedErrors(), [])
+})
+
 nightly('the header leaves room on a phone, and its search shows all of its hint', async () => {
   for (const width of [360, 768, 1280]) {
     await page.setViewportSize({ width, height: 740 })
