@@ -87,7 +87,14 @@ CLASSES = [
     ),
     Class("PartialText", "text streaming", fields={"text": Field(key="body")}),
     Class("Sent", "conversation seq at_ms duplicate", parameters="ok: Json"),
-    Class("Terms", "write add change history join", fields={"managed": Field(default="None")}),
+    Class(
+        "Terms",
+        "write add change history join",
+        # In a change, `False` turns a switch off, and `None` leaves it as it is.
+        fields=dict.fromkeys(
+            ("managed", "listed", "archived", "notices", "quiet_threads"), Field(default="None")
+        ),
+    ),
     Class("Changed", "version done", schema="ConversationVersion"),
     Class(
         "Conversation",

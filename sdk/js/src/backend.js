@@ -233,12 +233,12 @@ export class Backend {
    * Sends on behalf of a user: `to` another user, or in a `conversation`. Resolves when a majority of the nodes has
    * stored it. After `unreachable`, repeat it with the same `client_id`: it is stored once.
    * @param {string | Uint8Array | null | undefined} body optional with `files`
-   * @param {MessageOptions & { sender: string, to?: string, conversation?: string, silent?: boolean, system?: boolean }} options
+   * @param {MessageOptions & { sender: string, to?: string, conversation?: string, silent?: boolean, system?: boolean, mention_all?: boolean }} options
    * @returns {Promise<Sent>}
    */
   async send(body, options) {
-    const { sender, to, conversation, silent, system } = options
-    const message = { ...messageFields(body, options), sender, silent, system }
+    const { sender, to, conversation, silent, system, mention_all } = options
+    const message = { ...messageFields(body, options), sender, silent, system, mention_all }
     if (conversation !== undefined && to === undefined) return this.#send(conversation, message)
     if (conversation !== undefined || to === undefined)
       throw new TypeError('`send` takes either `to` or `conversation`')
@@ -342,7 +342,7 @@ export class Backend {
    * A page of the messages whose body or file names have all terms of `text`, newest first: those that `user` can see,
    * or with `everything: true` all. It reflects every acknowledged write, unless `local` is set.
    * @param {string} text
-   * @param {import('./search.js').SearchOptions & { user?: string, everything?: boolean, local?: boolean }} [options]
+   * @param {Omit<import('./search.js').SearchOptions, 'listed'> & { user?: string, everything?: boolean, local?: boolean }} [options]
    * @returns {Promise<SearchPage>}
    */
   async search(text, options = {}) {

@@ -257,11 +257,20 @@ const unlessExpired = ({ reuploaded, uploaded }, answer) =>
 
 /** Returns the queue position that shows the effect, if that is waited for. @param {Connection} connection @param {Outgoing} entry */
 async function perform(connection, { operation, conversation, client_id, fields }) {
-  if (operation === 'edit' || operation === 'recall')
-    return (await connection.request(operation, { conversation, ...fields, client_id })).seq
-  if (operation === 'mark_unread') await connection.request('arrange', { conversation, unread: true })
-  else await connection.request(String(operation), { conversation, ...fields })
-  return operation === 'react' ? UNKNOWN : undefined
+  const { seq, body, data, mentions, mention_all, version, follows, reaction, on } = fields ?? {}
+  if (operation === 'edit') {
+    const edit = { conversation, seq, body, data, mentions, mention_all, version, follows, client_id }
+    return (await connection.request('edit', edit)).seq
+  }
+  if (operation === 'recall')
+    return (await connection.request('recall', { conversation, seq, client_id })).seq
+  if (operation === 'pin') return void (await connection.request('pin', { conversation, seq, on }))
+  if (operation === 'mark_unread')
+    return void (await connection.request('arrange', { conversation, unread: true }))
+  if (operation === 'join') return void (await connection.request('join', { conversation }))
+  if (operation === 'leave') return void (await connection.request('leave', { conversation }))
+  await connection.request('react', { conversation, seq, reaction, on })
+  return UNKNOWN
 }
 
 /**

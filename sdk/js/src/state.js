@@ -132,7 +132,7 @@ export class State {
       const stored = this.find(entry)
       const row = stored && (rows.get(stored.id) ?? stored)
       if (!row) continue
-      if (entry.error) rows.set(row.id, { ...row, refused: true, hidden: undefined })
+      if (entry.error) rows.set(row.id, { ...row, refused: true })
       else if (entry.operation)
         rows.set(row.id, { ...row, last: (row.last && amended(row.last, [entry])) ?? null })
       else

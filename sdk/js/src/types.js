@@ -129,7 +129,7 @@
  * @property {string} [picture] where its picture is; for a direct one, the other user's
  * @property {string[]} typing who types now
  * @property {Draft} [draft] what the user has written there, and not sent
- * @property {Draft & { thread?: number }} [thread_draft] the same for one of its threads
+ * @property {Draft} [thread_draft] the same for one of its threads
  * @property {true} [refused] the outbox holds a refused write to it
  * @property {true} [preview] the user is no member, and has asked for its `preview`
  * @property {boolean} [readable] whether a preview has messages
@@ -156,6 +156,7 @@
  * @property {string} [body]
  * @property {number} [reply_to] the `seq` of the message that it answers
  * @property {number} [edit] the `seq` of the message whose body it replaces
+ * @property {number} [thread] in a row's `thread_draft`, the thread's root
  */
 
 /** @typedef {Wire['Member']} Member */

@@ -15,6 +15,7 @@ const UNUSED = [
   '*.applied',
   'edit.body_base64',
   'conversations.label',
+  'set_profile.kind',
   ...MARKED.map((operation) => `${operation}.mark`),
 ]
 

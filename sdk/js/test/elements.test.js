@@ -278,7 +278,7 @@ test('a reply, its draft and an edit do not keep the text of a message that is g
 
 test('the focus stays in the chat when the user is removed from the open group', async () => {
   await open(`<roost-chat ${as('jo')}></roost-chat>`)
-  const notice = page.getByText('you are not a member')
+  const notice = page.getByText('You are no longer a member')
   for (const [before, after] of [
     [field, notice],
     [message(/welcome/), notice],

@@ -166,7 +166,7 @@ const FEATURES = {
     await bob.changeConversation(conversation, { name: '<b>Crew</b>' })
     await ann.receives('forged', { content_type: 'application/vnd.roost.change', data: { change: 'owner' } })
     await bob.changeConversation(conversation, { terms: { archived: true } })
-    await ann.sees('Bob archived this channel.')
+    await ann.message('Bob archived this channel.').waitFor()
     assert.match(await ann.log.innerText(), /Bob removed dee\..*to “<b>Crew<\/b>”.*forged/s)
     assert.doesNotMatch(await ann.log.innerText(), /no longer available/)
     assert.match(await ann.page.locator('[part~=read-only]').innerText(), /archived/)
@@ -186,7 +186,7 @@ const FEATURES = {
     const ann = await Visitor.create(device)
     const { conversation } = ann
     const guest = `guest-of-${ann.user}`
-    await cluster.call('POST', `/v1/conversations/${conversation}/members`, { members: [guest] })
+    await cluster.call('PUT', `/v1/conversations/${conversation}/members/${guest}`)
     await cluster.act(guest, 'set_profile', { name: `Director ${'very '.repeat(10)}long` })
     await cluster.call('PUT', `/v1/users/${guest}/guest`, { until_ms: Date.now() + 3_600_000 })
     const { url } = await cluster.call('POST', '/v1/incoming-webhooks', { conversation, name: 'Alerts' })
@@ -206,7 +206,8 @@ const FEATURES = {
     for (const user of ['bob', 'cy', guest]) await cluster.act(user, 'read', { conversation, seq: last.seq })
     await ann.message(/Seen.*read/).waitFor()
     await ann.reloadOffline()
-    for (const kind of ['guest', 'bot']) await ann.hasInView(ann.log.locator(`[part~=${kind}]`))
+    for (const kind of ['guest', 'bot']) await ann.hasInView(ann.log.locator(`.sender [part~=${kind}]`))
+    await ann.log.locator('.quote [part~=guest]').waitFor()
     await ann.field.fill('@')
     const mark = ann.page.getByRole('option').locator('[part~=guest]')
     const [inner, outer] = [await mark.boundingBox(), await ann.page.getByRole('listbox').boundingBox()]

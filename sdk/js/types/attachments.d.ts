@@ -62,6 +62,10 @@ export declare function rowWithFileRefs(row: import('./types.js').Conversation):
     picture?: string;
     typing: string[];
     draft?: import("./types.js").Draft;
+    thread_draft?: import("./types.js").Draft;
+    refused?: true;
+    preview?: true;
+    readable?: boolean;
     active_ms: number;
     reads: Record<string, number>;
     from: number;

@@ -149,7 +149,7 @@ export declare class Backend {
      * Sends on behalf of a user: `to` another user, or in a `conversation`. Resolves when a majority of the nodes has
      * stored it. After `unreachable`, repeat it with the same `client_id`: it is stored once.
      * @param {string | Uint8Array | null | undefined} body optional with `files`
-     * @param {MessageOptions & { sender: string, to?: string, conversation?: string, silent?: boolean, system?: boolean }} options
+     * @param {MessageOptions & { sender: string, to?: string, conversation?: string, silent?: boolean, system?: boolean, mention_all?: boolean }} options
      * @returns {Promise<Sent>}
      */
     send(body: string | Uint8Array | null | undefined, options: MessageOptions & {
@@ -158,6 +158,7 @@ export declare class Backend {
         conversation?: string;
         silent?: boolean;
         system?: boolean;
+        mention_all?: boolean;
     }): Promise<Sent>;
     /**
      * Sends a message from the application. Its `sender` need not be a member, and is `system` by default. Only with
@@ -224,10 +225,10 @@ export declare class Backend {
      * A page of the messages whose body or file names have all terms of `text`, newest first: those that `user` can see,
      * or with `everything: true` all. It reflects every acknowledged write, unless `local` is set.
      * @param {string} text
-     * @param {import('./search.js').SearchOptions & { user?: string, everything?: boolean, local?: boolean }} [options]
+     * @param {Omit<import('./search.js').SearchOptions, 'listed'> & { user?: string, everything?: boolean, local?: boolean }} [options]
      * @returns {Promise<SearchPage>}
      */
-    search(text: string, options?: import('./search.js').SearchOptions & {
+    search(text: string, options?: Omit<import('./search.js').SearchOptions, 'listed'> & {
         user?: string;
         everything?: boolean;
         local?: boolean;

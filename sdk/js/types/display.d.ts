@@ -17,6 +17,7 @@ export declare class Display {
         data?: {
             [key: string]: string;
         };
+        kind?: import("./wire.js").components["schemas"]["UserKind"];
     }>;
     /**
      * Shows the profiles that were stored with these conversations, until current ones arrive.

@@ -16,6 +16,7 @@ export type DownloadOptions = import('./types.js').DownloadOptions;
 export type Draft = import('./types.js').Draft;
 export type FileData = import('./types.js').FileData;
 export type FileRef = import('./types.js').FileRef;
+export type Listing = import('./types.js').Listing;
 export type LocalFile = import('./types.js').LocalFile;
 export type Member = import('./types.js').Member;
 export type Message = import('./types.js').Message;
@@ -24,6 +25,7 @@ export type OutboxEntry = import('./types.js').Outgoing;
 export type ReadersPage = import('./types.js').ReadersPage;
 export type Profile = import('./types.js').Profile;
 export type Progress = import('./types.js').Progress;
+export type QuietHours = import('./types.js').QuietHours;
 export type Relation = import('./types.js').Relation;
 export type Signal = import('./types.js').Signal;
 export type Status = import('./types.js').Status;
@@ -47,6 +49,7 @@ export type SearchRange = import('./search.js').SearchRange;
  * @typedef {import('./types.js').Draft} Draft
  * @typedef {import('./types.js').FileData} FileData
  * @typedef {import('./types.js').FileRef} FileRef
+ * @typedef {import('./types.js').Listing} Listing
  * @typedef {import('./types.js').LocalFile} LocalFile
  * @typedef {import('./types.js').Member} Member
  * @typedef {import('./types.js').Message} Message
@@ -55,6 +58,7 @@ export type SearchRange = import('./search.js').SearchRange;
  * @typedef {import('./types.js').ReadersPage} ReadersPage
  * @typedef {import('./types.js').Profile} Profile
  * @typedef {import('./types.js').Progress} Progress
+ * @typedef {import('./types.js').QuietHours} QuietHours
  * @typedef {import('./types.js').Relation} Relation
  * @typedef {import('./types.js').Signal} Signal
  * @typedef {import('./types.js').Status} Status

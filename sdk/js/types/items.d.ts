@@ -13,6 +13,13 @@ export declare const rank: (row: Conversation) => number;
 export declare const keptTo: (row: Conversation) => number;
 /** Whether a message counts while it is unread. @param {Message} message @param {string} user */
 export declare const counts: ({ sender, silent, system, notify }: Message, user: string) => boolean;
+/**
+ * Whether a message counts in `mentions` while it is unread. A quiet reply does so only for those whom it alerts.
+ * @param {Message} message @param {string} user
+ */
+export declare const alerts: (message: Message, user: string) => boolean;
+/** Whether a message records a change of its conversation. A member can send that type, but not with `system`. @param {Message} message */
+export declare const isChange: ({ system, content_type }: Message) => boolean;
 /** What a conversation adds to a badge. One that was marked as unread counts at least one. @param {Conversation | undefined} row */
 export declare const unreadOf: (row: Conversation | undefined) => number;
 /** Notes when unread messages expire. @param {Conversation} row @param {{ expires_at_ms?: number }[]} messages @param {number} [now] */

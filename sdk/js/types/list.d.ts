@@ -31,6 +31,8 @@ export declare class MessageList extends Live<Message[]> {
     constructor(target: Target, device: import('./device.js').Device, display: import('./display.js').Display);
     /** This list's entry in `roost.conversations`. A direct conversation has none before its first message. */
     get conversation(): import("./types.js").Conversation | undefined;
+    /** Internal: the messages that are hidden although the cluster has not confirmed their recall. */
+    get recalling(): import("./types.js").Message[];
     /** Whether there are newer messages than those shown: only with `around`. */
     get moreNewer(): boolean;
     /**

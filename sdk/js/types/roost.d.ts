@@ -24,7 +24,7 @@ export type Place = {
     conversation: string;
     seq: number;
 };
-export type SendOptions = import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & {
+export type SendOptions = import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'mention_all' | 'data' | 'silent'> & {
     ttl_ms?: number;
     keep_unread?: boolean;
     files?: (FileRef | string)[];
@@ -296,14 +296,15 @@ export declare class Roost {
      * @param {import('./search.js').SearchOptions} [options]
      * @returns {Promise<import('./search.js').SearchPage>}
      */
-    search(text: string, { conversation, sender, from_ms, to_ms, after, limit }?: import('./search.js').SearchOptions): Promise<import('./search.js').SearchPage>;
+    search(text: string, { conversation, listed, sender, from_ms, to_ms, after, limit }?: import('./search.js').SearchOptions): Promise<import('./search.js').SearchPage>;
     /**
      * Gives a message another `body`, other `data` as a whole, or both. In `{ ...message, body }` and
      * `{ ...message, data }`, only the field that was replaced changes. If that field has changed since `version`,
      * by default the one that this device has, it fails with `already_exists`, and stays in `outbox` for `overwrite`.
      * @param {Place & Pick<Message, 'body' | 'data' | 'version'>} message
+     * @param {Pick<Message, 'mentions' | 'mention_all'>} [options] with `mentions`, both replace the message's
      */
-    edit(message: Place & Pick<Message, 'body' | 'data' | 'version'>): Promise<void>;
+    edit(message: Place & Pick<Message, 'body' | 'data' | 'version'>, { mentions, mention_all }?: Pick<Message, 'mentions' | 'mention_all'>): Promise<void>;
     /** Repeats an edit that failed with `already_exists`, for the message as it is now. @param {import('./types.js').Outgoing} entry */
     overwrite(entry: import('./types.js').Outgoing): Promise<void>;
     /** Ends a streaming message for good, with its text so far. @param {Place} message */
@@ -330,8 +331,10 @@ export declare class Roost {
      * @returns {Promise<import('./types.js').ReadersPage>}
      */
     readers({ conversation, seq }: Place, { unread, after, limit }?: import('./types.js').ReadersOptions): Promise<import('./types.js').ReadersPage>;
-    /** Pins or unpins a message for all members. @param {Place} message @param {boolean} [on] */
+    /** Pins or unpins a message for all members, through the outbox. @param {Place} message @param {boolean} [on] */
     pin({ conversation, seq }: Place, on?: boolean): Promise<void>;
+    /** Marks a message's conversation as unread, as `arrange` does, but through the outbox. @param {Place} message */
+    markUnread({ conversation, seq }: Place): Promise<void>;
     /** The user has read up to this message. @param {Place} message */
     read({ conversation, seq }: Place): Promise<void>;
     /**
@@ -361,8 +364,24 @@ export declare class Roost {
     createConversation({ kind, picture, ...wish }: NewConversation): Promise<string>;
     /** An alias of `createConversation`. @param {NewConversation} wish */
     create(wish: NewConversation): Promise<string>;
-    /** Joins a group or channel whose `terms.join` is `anyone`. @param {string} conversation */
+    /** Joins a group or channel whose `terms.join` is `anyone`, through the outbox. @param {string} conversation */
     join(conversation: string): Promise<void>;
+    /**
+     * A page of the listed conversations, by name.
+     * @param {import('./types.js').BrowseOptions} [options]
+     * @returns {Promise<{ conversations: import('./types.js').Listing[], more: boolean, next?: string }>}
+     */
+    browse({ text, conversation, archived, after, limit }?: import('./types.js').BrowseOptions): Promise<{
+        conversations: import('./types.js').Listing[];
+        more: boolean;
+        next?: string;
+    }>;
+    /**
+     * Lets `history` show a listed conversation before the user joins it. Later messages show after the next call.
+     * @param {string} id
+     * @returns {Promise<import('./types.js').Listing | undefined>} `undefined` if it is not listed for this user
+     */
+    preview(id: string): Promise<import('./types.js').Listing | undefined>;
     /**
      * Changes a group's or channel's details and permissions. Omitted fields stay, and an empty string removes a value.
      * @param {string} conversation
@@ -457,7 +476,7 @@ export declare class Roost {
     /** Removes a user for good, or lets them be added again. @param {string} conversation @param {string} user @param {boolean} [on] */
     ban(conversation: string, user: string, on?: boolean): Promise<void>;
     /** Replaces the user's profile; `picture` may be an uploaded file. @param {Omit<Profile, 'picture'> & { picture?: string | FileRef }} profile */
-    setProfile(profile: Omit<Profile, 'picture'> & {
+    setProfile({ kind: _, ...profile }: Omit<Profile, 'picture'> & {
         picture?: string | FileRef;
     }): Promise<void>;
     /** Fetches users' profiles, omitting those who have none. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
@@ -504,6 +523,12 @@ export declare class Roost {
     setNotifications(conversation: string, on: boolean, { mentions }?: {
         mentions?: boolean;
     }): Promise<void>;
+    /** Whether a message is to notify the user now, by the rule that push notifications follow. @param {Place} message @returns {Promise<boolean>} */
+    notification({ conversation, seq }: Place): Promise<boolean>;
+    /** The hours in which the user is not notified, if any. @returns {Promise<import('./types.js').QuietHours | undefined>} */
+    quietHours(): Promise<import('./types.js').QuietHours | undefined>;
+    /** Sets those hours for all devices of the user, or removes them. @param {import('./types.js').QuietHours} [hours] */
+    setQuietHours(hours?: import('./types.js').QuietHours): Promise<void>;
     /** Watches these users' presence in `online`. @param {string[]} users */
     watch(users: string[]): Promise<void>;
     /**

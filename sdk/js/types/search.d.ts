@@ -5,6 +5,10 @@ export type SearchOptions = {
      */
     conversation?: string;
     /**
+     * also in the listed conversations that the user can read without being a member
+     */
+    listed?: boolean;
+    /**
      * only this user's messages
      */
     sender?: string;

@@ -25,8 +25,12 @@ export declare class State {
     conversations: Map<string, Conversation>;
     /** By place, in the order in which they were written. @type {Map<number, Outgoing>} */
     outbox: Map<number, Outgoing>;
+    /** The listed conversations that this tab reads without being a member. @type {Map<string, Conversation>} */
+    previews: Map<string, Conversation>;
     /** The stored drafts, by key. @type {Map<string, unknown>} */
     drafts: Map<string, unknown>;
+    /** The keys of the threads' drafts, newest first, by the key of their conversation's. @type {Map<string, string[]>} */
+    threadDrafts: Map<string, string[]>;
     /** Unread messages of the listed conversations, by `badgeKey`. @type {Map<string, number>} */
     unread: Map<string, number>;
     /** The size of the evictable messages. */
@@ -45,12 +49,14 @@ export declare class State {
      * @param {import('./types.js').Item[]} items
      */
     isRankedBy(items: import('./types.js').Item[]): boolean;
-    /** The conversations that have waiting writes, with their effect: what is on its way is the newest of its own. */
+    /** The conversations that have waiting or refused writes, with their effect: what is on its way is the newest of its own. */
     withPending(): Map<string, import("./types.js").Conversation>;
-    /** The edits, recalls and reactions that wait for a conversation. @param {string} [id] */
+    /** The writes other than messages that wait for a conversation. @param {string} [id] */
     amendments(id?: string): import("./types.js").Outgoing[];
     /** The conversation that a message goes to; none before the first one to somebody. @param {Target} target */
     find({ conversation, to }: Target): import("./types.js").Conversation | undefined;
+    /** The conversation whose messages a list shows: the user's own, or else a preview. @param {Target} target */
+    shown(target: Target): import("./types.js").Conversation | undefined;
     /** What is on its way to the same place keeps its order. @param {Target} target */
     lane(target: Target): string | undefined;
 }

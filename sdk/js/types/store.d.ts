@@ -42,6 +42,8 @@ export declare class MemoryStore implements Store {
         interrupted?: boolean;
         notify?: boolean;
         version?: number;
+        mention_all?: boolean;
+        alerts?: import("./wire.js").components["schemas"]["Id"][];
         place: number;
         conversation: string;
         seq: number;
@@ -57,11 +59,12 @@ export declare class MemoryStore implements Store {
         };
         durable?: false;
         to?: string;
+        conversation_name?: string;
         ttl_ms?: number;
         keep_unread?: boolean;
         restores?: number;
-        operation?: 'edit' | 'recall' | 'react' | 'leave';
-        fields?: Pick<import("./types.js").Message, 'body' | 'data'> & {
+        operation?: 'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'join' | 'leave';
+        fields?: Pick<import("./types.js").Message, 'body' | 'data' | 'mentions' | 'mention_all'> & {
             seq?: number;
             version?: number;
             follows?: string;

@@ -190,6 +190,22 @@ export type LocalConversationFields = {
      */
     draft?: Draft;
     /**
+     * the same for one of its threads
+     */
+    thread_draft?: Draft;
+    /**
+     * the outbox holds a refused write to it
+     */
+    refused?: true;
+    /**
+     * the user is no member, and has asked for its `preview`
+     */
+    preview?: true;
+    /**
+     * whether a preview has messages
+     */
+    readable?: boolean;
+    /**
      * when something was last said
      */
     active_ms: number;
@@ -264,8 +280,41 @@ export type Draft = {
      * the `seq` of the message whose body it replaces
      */
     edit?: number;
+    /**
+     * in a row's `thread_draft`, the thread's root
+     */
+    thread?: number;
 };
 export type Member = Wire['Member'];
+export type Listing = Pick<Conversation, 'id' | 'kind' | 'name' | 'picture' | 'data' | 'terms'> & {
+    member_count: number;
+    joined?: boolean;
+    readable?: boolean;
+};
+export type BrowseOptions = {
+    /**
+     * only those in whose name or topic words begin with it
+     */
+    text?: string;
+    /**
+     * only this one, also if it is archived
+     */
+    conversation?: string;
+    /**
+     * archived ones too
+     */
+    archived?: boolean;
+    /**
+     * the previous page's `next`
+     */
+    after?: string;
+    limit?: number;
+};
+export type QuietHours = {
+    from_minute: number;
+    to_minute: number;
+    time_zone: string;
+};
 export type Retention = Wire['Retention'];
 export type Terms = Wire['Terms'];
 export type Profile = Wire['Profile'];
@@ -301,6 +350,10 @@ export type Outgoing = Message & OutgoingFields;
 export type OutgoingFields = {
     place: number;
     to?: string;
+    /**
+     * as it was then: the user may lose the conversation before this is sent
+     */
+    conversation_name?: string;
     ttl_ms?: number;
     keep_unread?: boolean;
     /**
@@ -310,11 +363,11 @@ export type OutgoingFields = {
     /**
      * `seq` is then the queue position that shows its effect
      */
-    operation?: 'edit' | 'recall' | 'react' | 'leave';
+    operation?: 'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'join' | 'leave';
     /**
      * of the operation
      */
-    fields?: Pick<Message, 'body' | 'data'> & {
+    fields?: Pick<Message, 'body' | 'data' | 'mentions' | 'mention_all'> & {
         seq?: number;
         version?: number;
         follows?: string;
@@ -589,6 +642,10 @@ export type Folder = {
  * @property {string} [picture] where its picture is; for a direct one, the other user's
  * @property {string[]} typing who types now
  * @property {Draft} [draft] what the user has written there, and not sent
+ * @property {Draft} [thread_draft] the same for one of its threads
+ * @property {true} [refused] the outbox holds a refused write to it
+ * @property {true} [preview] the user is no member, and has asked for its `preview`
+ * @property {boolean} [readable] whether a preview has messages
  * @property {number} active_ms when something was last said
  * @property {Record<string, number>} reads how far each of the others has read, as far as that is told
  * @property {number} from for the SDK: the stored messages are complete from here on; all at 0 or 1
@@ -611,8 +668,25 @@ export type Folder = {
  * @property {string} [body]
  * @property {number} [reply_to] the `seq` of the message that it answers
  * @property {number} [edit] the `seq` of the message whose body it replaces
+ * @property {number} [thread] in a row's `thread_draft`, the thread's root
  */
 /** @typedef {Wire['Member']} Member */
+/**
+ * A listed conversation, as members and others see it.
+ * @typedef {Pick<Conversation, 'id' | 'kind' | 'name' | 'picture' | 'data' | 'terms'> & { member_count: number, joined?: boolean, readable?: boolean }} Listing
+ */
+/**
+ * @typedef {object} BrowseOptions
+ * @property {string} [text] only those in whose name or topic words begin with it
+ * @property {string} [conversation] only this one, also if it is archived
+ * @property {boolean} [archived] archived ones too
+ * @property {string} [after] the previous page's `next`
+ * @property {number} [limit]
+ */
+/**
+ * When the user is not notified: from and to so many minutes after midnight, in an IANA time zone.
+ * @typedef {{ from_minute: number, to_minute: number, time_zone: string }} QuietHours
+ */
 /**
  * How long a conversation keeps its messages; `until_delivered`: until all devices of all members have them, 30 days at most.
  * @typedef {Wire['Retention']} Retention
@@ -654,11 +728,12 @@ export type Folder = {
  * @typedef {object} OutgoingFields
  * @property {number} place
  * @property {string} [to]
+ * @property {string} [conversation_name] as it was then: the user may lose the conversation before this is sent
  * @property {number} [ttl_ms]
  * @property {boolean} [keep_unread]
  * @property {number} [restores] the position's when it was written
- * @property {'edit' | 'recall' | 'react' | 'leave'} [operation] `seq` is then the queue position that shows its effect
- * @property {Pick<Message, 'body' | 'data'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean }} [fields] of the operation
+ * @property {'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'join' | 'leave'} [operation] `seq` is then the queue position that shows its effect
+ * @property {Pick<Message, 'body' | 'data' | 'mentions' | 'mention_all'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean }} [fields] of the operation
  * @property {Attachment[]} [uploaded] `files`, once the local ones are uploaded
  * @property {boolean} [reuploaded] an upload expired, and was started again
  */

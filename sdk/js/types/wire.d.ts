@@ -31,6 +31,16 @@ export interface components {
          * @enum {string}
          */
         BlockPolicy: "basic" | "strict";
+        /** A page of listed conversations. */
+        BrowsePage: {
+            conversations: components["schemas"]["ListedConversation"][];
+            /** Whether there are more. */
+            more: boolean;
+            /** The next page's `after`; null on the last page. */
+            next: string | null;
+            /** The log index that the node had applied. */
+            applied: number;
+        };
         /** A message was edited or recalled. */
         Changed: {
             /** The item in the user's own queue that reports the change. */
@@ -160,7 +170,7 @@ export interface components {
             member_count: number;
             /** Present, and false, if the user turned notifications off. */
             notifications?: boolean;
-            /** How many of the unread messages mention the user; absent if none does. */
+            /** How many messages after `read` mention the user or all, or have the user in `alerts`; absent for none. */
             mentions?: number;
             /** Its picture's address. */
             picture?: string;
@@ -201,7 +211,7 @@ export interface components {
             delivered_to?: number;
             /** The backend's label for it in this user's list. */
             label?: string;
-            /** What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it. */
+            /** What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role`, `set_terms` and `mention_all`. Nodes before 0.1.5 omit it. */
             may?: string[];
         };
         /** The result of a change to a conversation. */
@@ -444,6 +454,27 @@ export interface components {
          * @enum {string}
          */
         Joining: "added" | "anyone";
+        /** A listed conversation, as a user who need not be a member sees it. */
+        ListedConversation: {
+            id: components["schemas"]["Id"];
+            kind: components["schemas"]["ConversationKind"];
+            /** Its display name. */
+            name: string | null;
+            /** Its picture's address. */
+            picture?: string;
+            /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
+            data?: {
+                [key: string]: string;
+            };
+            /** How many members it has. */
+            member_count: number;
+            /** The permissions that were set. */
+            terms: components["schemas"]["Terms"];
+            /** Present, and true, if the user is a member. */
+            joined?: boolean;
+            /** Present, and true, if the user may read its history, search it and fetch its files. */
+            readable?: boolean;
+        };
         /** One member of a conversation. */
         Member: {
             user: components["schemas"]["Id"];
@@ -529,6 +560,15 @@ export interface components {
             notify?: boolean;
             /** A number that grows with each edit, by any amount; absent before the first. */
             version?: number;
+            /** Whether it mentions all members. */
+            mention_all?: boolean;
+            /** For a silent reply in a quiet thread: the members who take part there, whom it alerts like a mention. */
+            alerts?: components["schemas"]["Id"][];
+        };
+        /** Whether a message notifies. */
+        Notify: {
+            /** False also for a message that the user cannot see. */
+            notify: boolean;
         };
         /** A device that is connected. */
         OnlineDevice: {
@@ -720,6 +760,8 @@ export interface components {
             data?: {
                 [key: string]: string;
             };
+            /** Only the node sets it, and it is absent for an ordinary user. */
+            kind?: components["schemas"]["UserKind"];
         };
         /** A watched user's profile changed. */
         ProfilePush: {
@@ -767,6 +809,15 @@ export interface components {
             applied: number;
             /** The resume token to store with the newest item's sequence, and to pass with it. */
             mark?: string;
+        };
+        /** The daily hours in which the user is not notified. Either all fields are set, or none. */
+        QuietHours: {
+            /** When they begin, in minutes after midnight: 0 to 1,439. */
+            from_minute?: number;
+            /** When they end, which may be on the next day. */
+            to_minute?: number;
+            /** The name of the user's time zone, such as `Europe/Berlin`. */
+            time_zone?: components["schemas"]["Id"];
         };
         /** A reaction was added or removed. */
         Reacted: {
@@ -987,6 +1038,8 @@ export interface components {
             clear?: components["schemas"]["Who"];
             /** Who deletes the history for everybody, by setting the retention; admins by default. */
             delete?: components["schemas"]["Who"];
+            /** Who mentions all members: by default admins in a channel, and elsewhere members. */
+            mention_all?: components["schemas"]["Who"];
             /** What new members see: all messages, or those sent after they joined. */
             history?: components["schemas"]["Past"];
             join?: components["schemas"]["Joining"];
@@ -994,6 +1047,14 @@ export interface components {
             slow_ms?: number;
             /** Whether it has no owner, and only the backend sets its permissions and roles. */
             managed?: boolean;
+            /** Whether users find it with `browse` and read it before they join, as long as `join` is `anyone`. */
+            listed?: boolean;
+            /** Whether it is archived: nobody writes, edits, reacts, pins, changes its description, adds or joins. */
+            archived?: boolean;
+            /** Whether a change of its members, owner or name leaves a system message. */
+            notices?: boolean;
+            /** Whether a reply in a thread is silent, and alerts only those who take part. */
+            quiet_threads?: boolean;
         };
         /** A member is typing. */
         TypingPush: {
@@ -1015,9 +1076,13 @@ export interface components {
             profile: components["schemas"]["Profile"];
             /** Whether it is suspended. */
             suspended: boolean;
+            /** When a guest's access ends, in milliseconds since the Unix epoch. */
+            guest_until_ms?: number | null;
             /** When it was last recorded as connected, in milliseconds since the Unix epoch; none if it never was. */
             last_seen_at_ms: number | null;
         };
+        /** @enum {string} */
+        UserKind: "guest" | "bot";
         /** A user's own values for the policies of the same names. `null` leaves the policy's value. Where a policy sets no limit, the user has none either. */
         UserLimits: {
             /**
@@ -1081,7 +1146,7 @@ export interface components {
             last_seen_at_ms: number | null;
         };
         /** The response that the operation names. */
-        UserResponse: components["schemas"]["Sent"] | components["schemas"]["QueuePage"] | components["schemas"]["HistoryPage"] | components["schemas"]["ConversationsPage"] | components["schemas"]["MembersPage"] | components["schemas"]["Created"] | components["schemas"]["MembersCount"] | components["schemas"]["ReadMark"] | components["schemas"]["Changed"] | components["schemas"]["Empty"] | components["schemas"]["Done"] | components["schemas"]["ConversationVersion"] | components["schemas"]["Profiles"] | components["schemas"]["RelationsPage"] | components["schemas"]["ConversationShown"] | components["schemas"]["UnreadCount"] | components["schemas"]["ReactionsPage"] | components["schemas"]["Appended"] | components["schemas"]["PartialText"] | components["schemas"]["SearchPage"] | components["schemas"]["ReadersPage"];
+        UserResponse: components["schemas"]["Sent"] | components["schemas"]["QueuePage"] | components["schemas"]["HistoryPage"] | components["schemas"]["ConversationsPage"] | components["schemas"]["MembersPage"] | components["schemas"]["Created"] | components["schemas"]["MembersCount"] | components["schemas"]["ReadMark"] | components["schemas"]["Changed"] | components["schemas"]["Empty"] | components["schemas"]["Done"] | components["schemas"]["ConversationVersion"] | components["schemas"]["Profiles"] | components["schemas"]["RelationsPage"] | components["schemas"]["ConversationShown"] | components["schemas"]["UnreadCount"] | components["schemas"]["ReactionsPage"] | components["schemas"]["Appended"] | components["schemas"]["PartialText"] | components["schemas"]["SearchPage"] | components["schemas"]["ReadersPage"] | components["schemas"]["BrowsePage"] | components["schemas"]["Notify"] | components["schemas"]["QuietHours"];
         /** A webhook without its secrets, and its progress. */
         Webhook: {
             /** Its name. */

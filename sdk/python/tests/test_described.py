@@ -17,6 +17,7 @@ from typing import Any, cast
 import pytest
 
 from roost_im import Backend, FileRef, Policies, Terms, UserLimits, items
+from roost_im.model import terms_fields
 from roost_im.operations import Operations
 from roost_im.values import Json
 
@@ -41,6 +42,8 @@ UNUSED = {
     # `Stream` and `Live` send these, and are tested on real nodes.
     "edit": {"follows", "streaming"},
     "profiles": {"watch"},
+    # Only a node sets it.
+    "set_profile": {"kind"},
     # Backends stream through `act`.
     "MessageChange": {"streaming"},
     "MessageEdited": {"edited_at_ms"},
@@ -240,6 +243,10 @@ def test_a_renamed_field_is_noticed(api: Any, schema: str, field: str) -> None:
     fields["renamed"] = fields.pop(field)
     expected = {f"{schema}.{field} is not described", f"{schema}.renamed is not used"}
     assert set(differences(api)) == expected
+
+
+def test_a_switch_can_be_turned_off() -> None:
+    assert terms_fields(Terms(archived=False)) == {"archived": False}
 
 
 def test_every_kind_of_item_has_a_parser(api: Any) -> None:

@@ -69,7 +69,8 @@ final class Conversation {
   /// Present, and false, if the user turned notifications off.
   final bool notifications;
 
-  /// How many of the unread messages mention the user; absent if none does.
+  /// How many messages after `read` mention the user or all, or have the user in `alerts`; absent for
+  /// none.
   final int mentions;
 
   /// Its picture's address.
@@ -129,8 +130,8 @@ final class Conversation {
   final String? label;
 
   /// What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`,
-  /// `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5
-  /// omit it.
+  /// `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role`, `set_terms` and `mention_all`.
+  /// Nodes before 0.1.5 omit it.
   final List<String>? may;
 }
 
@@ -226,7 +227,8 @@ final class Profile {
   Profile.fromJson(Json json) :
     name = json['name'] == null ? null : json['name'] as String,
     picture = json['picture'] == null ? null : json['picture'] as String,
-    data = json['data'] == null ? const {} : Map.unmodifiable(json['data'] as Json);
+    data = json['data'] == null ? const {} : Map.unmodifiable(json['data'] as Json),
+    kind = json['kind'] == null ? null : UserKind.fromJson(json['kind']);
 
   /// The display name.
   final String? name;
@@ -237,6 +239,9 @@ final class Profile {
   /// The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have
   /// 16384 more.
   final Map<String, String> data;
+
+  /// Only the node sets it, and it is absent for an ordinary user.
+  final UserKind? kind;
 }
 
 /// A reaction was added or removed.
@@ -547,7 +552,9 @@ final class Message {
     streaming = json['streaming'] == null ? false : json['streaming'] as bool,
     interrupted = json['interrupted'] == null ? false : json['interrupted'] as bool,
     notify = json['notify'] == null ? false : json['notify'] as bool,
-    version = json['version'] == null ? 0 : json['version'] as int;
+    version = json['version'] == null ? 0 : json['version'] as int,
+    mentionAll = json['mention_all'] == null ? false : json['mention_all'] as bool,
+    alerts = json['alerts'] == null ? const [] : List<String>.unmodifiable((json['alerts'] as List<Object?>).map((it) => it as String));
 
   /// Its sequence in the conversation.
   final int seq;
@@ -614,6 +621,13 @@ final class Message {
 
   /// A number that grows with each edit, by any amount; absent before the first.
   final int version;
+
+  /// Whether it mentions all members.
+  final bool mentionAll;
+
+  /// For a silent reply in a quiet thread: the members who take part there, whom it alerts like a
+  /// mention.
+  final List<String> alerts;
 }
 
 /// A conversation's permissions. An omitted one has its default.
@@ -634,8 +648,13 @@ final class Terms {
     attach = json['attach'] == null ? null : Allowed.fromJson(json['attach']),
     clear = json['clear'] == null ? null : Allowed.fromJson(json['clear']),
     delete = json['delete'] == null ? null : Allowed.fromJson(json['delete']),
+    mentionAll = json['mention_all'] == null ? null : Allowed.fromJson(json['mention_all']),
     slowMs = json['slow_ms'] == null ? null : json['slow_ms'] as int,
-    managed = json['managed'] == null ? false : json['managed'] as bool;
+    managed = json['managed'] == null ? false : json['managed'] as bool,
+    listed = json['listed'] == null ? false : json['listed'] as bool,
+    archived = json['archived'] == null ? false : json['archived'] as bool,
+    notices = json['notices'] == null ? false : json['notices'] as bool,
+    quietThreads = json['quiet_threads'] == null ? false : json['quiet_threads'] as bool;
 
   /// Who writes: by default admins in a channel, and elsewhere members.
   final Who? write;
@@ -678,11 +697,26 @@ final class Terms {
   /// Who deletes the history for everybody, by setting the retention; admins by default.
   final Allowed? delete;
 
+  /// Who mentions all members: by default admins in a channel, and elsewhere members.
+  final Allowed? mentionAll;
+
   /// Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0 turns it off.
   final int? slowMs;
 
   /// Whether it has no owner, and only the backend sets its permissions and roles.
   final bool managed;
+
+  /// Whether users find it with `browse` and read it before they join, as long as `join` is `anyone`.
+  final bool listed;
+
+  /// Whether it is archived: nobody writes, edits, reacts, pins, changes its description, adds or joins.
+  final bool archived;
+
+  /// Whether a change of its members, owner or name leaves a system message.
+  final bool notices;
+
+  /// Whether a reply in a thread is silent, and alerts only those who take part.
+  final bool quietThreads;
 }
 
 /// One member of a conversation.
@@ -704,6 +738,21 @@ final class Member {
 
   /// Until when the member is muted, in milliseconds since the Unix epoch; absent if not muted.
   final int? mutedUntilMs;
+}
+
+enum UserKind {
+  guest,
+  bot,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory UserKind.fromJson(Object? json) => switch (json) {
+    'guest' => guest,
+    'bot' => bot,
+    _ => unknown,
+  };
 }
 
 enum Contact {

@@ -29,6 +29,8 @@ const DELETED = /^deleted-[\da-f]+$/
 const [ONLINE_MS, OFFLINE_MS] = [2_000, 200]
 /** A dialog shows that a request runs once it has taken this long. */
 const SLOW_MS = 400
+/** A longer name of a guest or bot is shortened in a sentence, so that it cannot push its mark out of sight. */
+const MAX_MARKED_NAME = 24
 
 export class Context {
   /** @type {(() => void)[]} */
@@ -157,7 +159,10 @@ export class Context {
   /** A user's name for a sentence, with the mark of a guest or bot. @param {string} user */
   nameOf = (user) => {
     const [name, kind] = [this.bareNameOf(user), this.kindOf(user)]
-    return kind ? this.say(kind === 'bot' ? 'botNamed' : 'guestNamed', { name }) : name
+    if (!kind) return name
+    const letters = [...name]
+    const short = letters.length > MAX_MARKED_NAME ? `${letters.slice(0, MAX_MARKED_NAME).join('')}…` : name
+    return this.say(kind === 'bot' ? 'botNamed' : 'guestNamed', { name: short })
   }
 
   /** A user's ID if another known user has a name that looks the same, and otherwise nothing. @param {string | undefined} user */
@@ -205,7 +210,7 @@ export class Context {
   }
 
   /** What opens a row of `listed`. @param {import('./stand-ins.js').Row} row @returns {import('../roost.js').Target} */
-  targetOf = (row) => (row.standIn && row.with ? { to: row.with } : { conversation: row.id })
+  targetOf = (row) => (row.standIn && row.with && !row.tail ? { to: row.with } : { conversation: row.id })
 
   /** One of the user's conversations, also if it is hidden from the list. @param {string} id */
   rowOf(id) {

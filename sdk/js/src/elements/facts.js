@@ -43,7 +43,7 @@ const GROUP_GAP_MS = 5 * 60_000
  * @property {boolean} pinned
  * @property {boolean} firstUnread
  * @property {boolean} stored whether the cluster has stored the message, so that it can be replied to
- * @property {{ name: string, text: string, canJump: boolean }} [quote] the message that it replies to; if `canJump`, a click jumps to it
+ * @property {{ sender?: string, name: string, text: string, canJump: boolean }} [quote] the message that it replies to; if `canJump`, a click jumps to it
  * @property {boolean} first of a group of bubbles
  * @property {boolean} last
  * @property {string} day the date divider, if this is the day's first message
@@ -87,8 +87,12 @@ export function rowModelOf(context, messages, index, view) {
   // A gap in the sequence numbers means recalled or expired messages, but does not say which of the two.
   const missing = (/** @type {number} */ after, /** @type {number} */ before) =>
     Math.max(0, before - after - 1 - view.omittedBetween(after, before))
+  // The row may be ahead of the messages, while those are read again.
+  const lastSeq = row?.last?.seq ?? 0
+  const awaitsLast = (/** @type {Message} */ { seq }) =>
+    lastSeq > seq && !view.omittedBetween(lastSeq - 1, lastSeq + 1)
   const gap = (/** @type {Message | undefined} */ previous, /** @type {Message | undefined} */ next) =>
-    !previous?.seq || previous.place || isThread || (!next && moreNewer)
+    !previous?.seq || previous.place || isThread || (!next && (moreNewer || awaitsLast(previous)))
       ? 0
       : missing(previous.seq, next?.seq || (row?.tail ?? 0) + 1)
   const day = before && sameDay(before, message) ? '' : dayOf(context, message)
@@ -208,6 +212,7 @@ function quoteOf(context, message) {
   const { say } = context
   if (message)
     return {
+      sender: message.sender,
       name: context.nameOf(message.sender),
       text: textOf(context, message).slice(0, MAX_QUOTE_LENGTH),
       canJump: true,

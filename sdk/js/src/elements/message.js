@@ -307,7 +307,7 @@ export class MessageRow {
             title: quote.canJump && say('toOriginal'),
             onclick: jump,
           },
-          h('b', {}, quote.name),
+          h('b', {}, quote.sender && drawName(context, quote.sender)),
           h('span', { dir: 'auto' }, quote.text),
         ),
       status && h('p', { class: 'status', part: 'status', dir: 'auto' }, this.#dots, h('span', {}, status)),

@@ -1,12 +1,13 @@
 // Rows for the writes that no conversation in the list shows: a first message to somebody that is not sent yet, and a
-// refused write to a conversation that the user has lost.
+// refused write to a conversation that the user has lost or hidden.
 
 import { conversation, isPair } from '../items.js'
 
 /** @typedef {import('../types.js').Conversation & { standIn?: true }} Row */
 
 /** @param {import('../roost.js').Roost} client @returns {Row[]} newest first */
-export function standIns({ outbox, conversations, user }) {
+export function standIns(client) {
+  const { outbox, conversations, user } = client
   /** @type {Map<string, Row>} */
   const rows = new Map()
   for (const entry of outbox?.value ?? []) {
@@ -26,7 +27,7 @@ export function standIns({ outbox, conversations, user }) {
       unread: 0,
     }
     rows.set(id, {
-      ...conversation(summary, user),
+      ...(client.history(to ? { to } : id).conversation ?? conversation(summary, user)),
       last: operation ? { ...entry, body: fields?.body ?? '' } : entry,
       refused: error ? true : rows.get(id)?.refused,
       standIn: true,

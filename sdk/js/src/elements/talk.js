@@ -404,7 +404,7 @@ export class ChatPane {
   /** How many messages an empty conversation once had. */
   get #missingCount() {
     const { row } = this
-    return row && hasWholeHistory(row) ? Math.max(0, row.tail - (row.cleared_to ?? 0)) : 0
+    return row && !row.last && hasWholeHistory(row) ? Math.max(0, row.tail - (row.cleared_to ?? 0)) : 0
   }
 
   /** Whether earlier messages are not stored, and no node can be reached. */
@@ -496,6 +496,8 @@ export class ChatPane {
     else if (this.thread && this.row) this.#access = 'previewed'
     if (this.#isMember || this.#access || !target?.conversation) return
     this.#access = 'asked'
+    // The messages around an earlier jump would be loaded again.
+    if (this.#formerRow) this.#transcript.open(target, this.thread)
     const { conversation } = target
     client.conversation(conversation).catch(async () => {
       const listing = await client.preview(conversation).catch(() => undefined)

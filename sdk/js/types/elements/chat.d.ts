@@ -13,12 +13,39 @@ export type Annotation = {
      */
     part?: string;
 };
+export type ChatPlace = {
+    conversation?: string;
+    /**
+     * the other user of a direct conversation, which has no ID before its first message
+     */
+    to?: string;
+    /**
+     * the `seq` of an open thread's root
+     */
+    thread?: number;
+    /**
+     * the message to which a link or a search has led
+     */
+    seq?: number;
+    /**
+     * the search is shown, and no conversation
+     */
+    search?: true;
+};
 export type State = {
     target?: Target;
     /**
      * `target` was set and is not shown yet
      */
     isPending: boolean;
+    /**
+     * what `go` was given, until it is shown
+     */
+    wanted?: ChatPlace;
+    /**
+     * of the last jump
+     */
+    seq?: number;
     /**
      * who opened `target`
      */
@@ -41,6 +68,11 @@ export declare class RoostChat extends RoostElement {
     set observe(id: string);
     /** The open conversation, whether an attribute, a list or `open` selected it. */
     get target(): import("../roost.js").Target | undefined;
+    /** What is shown, for the page's address. `roost-place` reports each change. @returns {ChatPlace} */
+    get place(): ChatPlace;
+    /** The address of a conversation, a thread or a message. With it, they offer to copy a link. @returns {Extensions['linkOf']} */
+    get linkOf(): Extensions['linkOf'];
+    set linkOf(linkOf: Extensions['linkOf']);
     /** Adds a label or part names to messages. It is called whenever one is drawn. */
     get annotate(): ((message: Message) => Annotation | undefined) | undefined;
     set annotate(annotate: ((message: Message) => Annotation | undefined) | undefined);
@@ -64,6 +96,8 @@ export declare class RoostChat extends RoostElement {
     set reactions(reactions: Extensions['reactions']);
     /** Opens a conversation, or none. The attributes stay as they are. @param {Target | string} [target] a string is a conversation's ID */
     open(target?: Target | string): void;
+    /** Shows what `place` has described. @param {ChatPlace} place */
+    go(place: ChatPlace): void;
     /**
      * Loads the messages around one, however old it is, and highlights it. Waits for a connection if it needs one.
      * @param {number | { conversation: string, seq: number }} message a `seq` of the open conversation, or a message of any
@@ -99,6 +133,8 @@ export declare class ChatView {
     /** @param {import('./context.js').Context} context @param {RoostChat} chat @param {State} state */
     constructor(context: import('./context.js').Context, chat: RoostChat, state: State);
     draw(): void;
+    /** @returns {ChatPlace} */
+    get place(): ChatPlace;
     /** @param {string} [conversation] by default all @param {string} [text] */
     search(conversation?: string, text?: string): boolean;
     /** @param {number} seq @param {boolean} takesFocus */

@@ -1,4 +1,5 @@
 import { Outlets } from './outlets.js';
+import { Overdue } from './overdue.js';
 export type Conversation = import('../types.js').Conversation;
 export declare class Context {
     #private;
@@ -10,7 +11,10 @@ export declare class Context {
     /** @type {Map<string, string>} */
     foundNames: Map<string, string>;
     searchable: import("../live.js").Live<boolean>;
+    overdue: Overdue;
     isClosed: boolean;
+    /** The guests and bots among those whom the page's `findPeople` gave. @type {Map<string, 'guest' | 'bot'>} */
+    foundKinds: Map<string, 'guest' | 'bot'>;
     /** The content of the latest uploads, by file ID, to show until they are sent. @type {Map<string, Blob>} */
     uploaded: Map<string, Blob>;
     /** @param {import('./host.js').Host} host @param {import('../roost.js').Roost} client */
@@ -22,6 +26,8 @@ export declare class Context {
     awaitQueued(write: Promise<void>, onLateFailure?: (error: unknown) => void): Promise<void>;
     /** The locale, for dates and numbers. */
     get locale(): string;
+    /** Whether what the user types is sent as Markdown. */
+    get writesMarkdown(): boolean;
     get headingLevel(): number;
     /** Returns a translated label. @type {import('./words.js').Say} */
     say: import('./words.js').Say;
@@ -37,6 +43,10 @@ export declare class Context {
     /** Registers cleanup functions, which run when the view closes. @param {(() => void)[]} stops */
     onClose(...stops: (() => void)[]): void;
     /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
+    bareNameOf: (user: string) => string;
+    /** Whether a user is a guest or a bot. @param {string} user */
+    kindOf: (user: string) => "bot" | "guest" | undefined;
+    /** A user's name for a sentence, with the mark of a guest or bot. @param {string} user */
     nameOf: (user: string) => string;
     /** A user's ID if another known user has a name that looks the same, and otherwise nothing. @param {string | undefined} user */
     namesakeId(user: string | undefined): string;
@@ -50,6 +60,8 @@ export declare class Context {
     personOf(id: string): import('./extensions.js').AvatarSubject;
     /** The conversations that the list shows. @param {(row: Conversation) => boolean} [isOpen] an open one is listed also while it is empty */
     listed(isOpen?: (row: Conversation) => boolean): import("../types.js").Conversation[];
+    /** What opens a row of `listed`. @param {import('./stand-ins.js').Row} row @returns {import('../roost.js').Target} */
+    targetOf: (row: import('./stand-ins.js').Row) => import('../roost.js').Target;
     /** One of the user's conversations, also if it is hidden from the list. @param {string} id */
     rowOf(id: string): import("../types.js").Conversation | undefined;
     /**

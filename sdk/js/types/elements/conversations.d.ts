@@ -1,10 +1,6 @@
 import { RoostElement } from './element.js';
 export type Conversation = import('../types.js').Conversation;
 export type Target = import('../roost.js').Target;
-/**
- * @typedef {import('../types.js').Conversation} Conversation
- * @typedef {import('../roost.js').Target} Target
- */
 export declare class RoostConversations extends RoostElement {
     #private;
     /** @override */

@@ -32,10 +32,12 @@ export declare function label(button: HTMLElement, text: string): void;
 declare const ICONS: {
     again: string;
     answer: string;
+    archive: string;
     attach: string;
     back: string;
     ban: string;
     check: string;
+    clock: string;
     close: string;
     code: string;
     copy: string;
@@ -45,11 +47,16 @@ declare const ICONS: {
     flag: string;
     forward: string;
     group: string;
+    hash: string;
     hide: string;
     info: string;
     language: string;
     leave: string;
+    link: string;
+    lock: string;
+    megaphone: string;
     microphone: string;
+    minus: string;
     more: string;
     next: string;
     nodes: string;
@@ -58,6 +65,7 @@ declare const ICONS: {
     plus: string;
     search: string;
     send: string;
+    settings: string;
     silent: string;
     smile: string;
     stop: string;

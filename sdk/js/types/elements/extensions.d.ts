@@ -5,6 +5,7 @@ export interface Person {
     user: string;
     /** Shown if the user's profile has no name. */
     name?: string | undefined;
+    kind?: 'guest' | 'bot' | undefined;
 }
 /** A message that the user has written. A file that is still being uploaded has an empty `id`. */
 export type Outgoing = Target & Omit<SendOptions, 'files'> & {
@@ -74,6 +75,12 @@ export interface Extensions {
     filter?: ((conversation: Conversation) => unknown) | undefined;
     /** More entries for a message's menu. */
     messageActions?: ((message: Message) => MessageAction[] | undefined) | undefined;
+    /** The address of a conversation, thread or message. With it, menus offer "Copy link". */
+    linkOf?: ((place: {
+        conversation: string;
+        thread?: number;
+        seq?: number;
+    }) => string) | undefined;
     /** Returns the message to send. `false`, `null` or an error cancels, and leaves the text in the field. */
     beforeSend?: ((message: Outgoing) => Verdict | Promise<Verdict>) | undefined;
     /** The reactions to choose from. The first five appear in a message's action bar. */

@@ -48,6 +48,8 @@ export declare class Host {
     } | undefined;
     /** A property of this element, or else of its partner. @template {keyof Extensions} Name @param {Name} name @returns {Extensions[Name]} */
     extension<Name extends keyof Extensions>(name: Name): Extensions[Name];
+    /** Whether it is a team's chat, in which people find, join and run channels. */
+    get hasChannels(): boolean;
     /** @type {import('./words.js').Say} */
     say: import('./words.js').Say;
     /** Whether it is a list inside its chat. */

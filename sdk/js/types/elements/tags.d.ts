@@ -1,12 +1,19 @@
 import type { Target } from '../roost.js';
 import type { Message, Optional } from '../types.js';
-import type { RoostChat } from './chat.js';
+import type { ChatPlace, RoostChat } from './chat.js';
 import type { Problem } from './clients.js';
 import type { RoostConversations } from './conversations.js';
 import type { Extensions, Outgoing } from './extensions.js';
+import type { Notice } from './notifier.js';
 export interface RoostEventMap {
     'roost-select': CustomEvent<Target>;
     'roost-open': CustomEvent<Target | null>;
+    'roost-place': CustomEvent<ChatPlace>;
+    'roost-dialog': CustomEvent<HTMLDialogElement>;
+    'roost-link': CustomEvent<{
+        url: string;
+    }>;
+    'roost-notify': CustomEvent<Notice>;
     'roost-send': CustomEvent<{
         message: Outgoing;
         sent: Promise<Message>;
@@ -32,6 +39,11 @@ export interface SharedAttributes extends Pick<RoostChat, 'client' | 'token' | '
     quiet: boolean | '';
     'hide-empty': boolean | '';
     'show-ids': boolean | '';
+    channels: boolean | '';
+    shortcuts: boolean | '';
+    notifies: boolean | '';
+    markdown: boolean | '';
+    'mention-all': boolean | '';
     'heading-level': number | string;
     'photo-location': 'keep';
 }

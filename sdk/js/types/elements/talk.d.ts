@@ -37,6 +37,8 @@ export declare class ChatPane {
      * @returns {import('../types.js').Conversation | undefined}
      */
     get row(): import('../types.js').Conversation | undefined;
+    /** The conversation's ID, also if the user is not a member. */
+    get conversation(): string | undefined;
     /**
      * A message of this conversation: `null` if it is gone, `undefined` while loading.
      * @param {number} seq @returns {Message | null | undefined}
@@ -57,7 +59,7 @@ export declare class ChatPane {
     moved(): void;
     close(): void;
     showNewest(): void;
-    /** Shows a message of this conversation, however old it is. @param {number} seq @param {boolean} takesFocus */
+    /** Shows a message of this conversation, however old it is. @param {number} seq @param {boolean} takesFocus @returns {Promise<boolean>} */
     jumpTo(seq: number, takesFocus: boolean): Promise<boolean>;
     /** Draws what changed: messages, ticks, who types, who is online. @param {boolean} isSearching */
     draw(isSearching: boolean): void;

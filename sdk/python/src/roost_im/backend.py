@@ -328,6 +328,7 @@ class Backend(Files):
         files: Iterable[File] = (),
         thread: int | None = None,
         keep_unread: bool = True,
+        mention_all: bool = False,
     ) -> Sent:
         """Sends on behalf of a user: `to` another user, or into a `conversation` of the sender.
 
@@ -347,6 +348,7 @@ class Backend(Files):
             content_type=content_type,
             ttl_ms=ttl_ms,
             system=system or None,
+            mention_all=mention_all or None,
             **thread_fields(thread, keep_unread),
             **extra_fields(reply_to, mentions, data, silent),
             **content_fields(body, files),

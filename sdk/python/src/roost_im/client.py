@@ -331,6 +331,7 @@ class AsyncClient(Operations, AsyncFiles):
         files: Iterable[File] = (),
         thread: int | None = None,
         keep_unread: bool = True,
+        mention_all: bool = False,
     ) -> Sent:
         """Sends `to` a user or into a `conversation`, and waits until the message is stored.
 
@@ -346,6 +347,7 @@ class AsyncClient(Operations, AsyncFiles):
             thread, keep_unread
         )
         options |= extra_fields(reply_to, mentions, data, silent)
+        options |= given(mention_all=mention_all or None)
         message = outgoing(content_fields(body, files), to, conversation, client_id, options)
         return await self._send(message)
 
@@ -412,12 +414,14 @@ class AsyncClient(Operations, AsyncFiles):
         files: Iterable[File] = (),
         thread: int | None = None,
         keep_unread: bool = True,
+        mention_all: bool = False,
     ) -> str:
         """Like `send`, but returns the `client_id` once the store has the message."""
         options = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(
             thread, keep_unread
         )
         options |= extra_fields(reply_to, mentions, data, silent)
+        options |= given(mention_all=mention_all or None)
         message = outgoing(content_fields(body, files), to, conversation, client_id, options)
         (await self._outbox.add(message)).add_done_callback(log_rejection)
         return message.client_id

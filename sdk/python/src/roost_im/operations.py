@@ -46,14 +46,18 @@ class Operations:
         *,
         data: Mapping[str, str] | None = None,
         version: int | None = None,
+        mentions: Iterable[str] | None = None,
+        mention_all: bool = False,
     ) -> int | None:
         """Replaces the body, the `data` or both of one of the user's messages.
 
         With `version`, it raises `AlreadyExists` if the message has changed, and returns the new
-        version.
+        version. With a body and `mentions`, these and `mention_all` replace the message's.
         """
         fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
         change = edit_fields(body, data) | given(version=version)
+        if mentions is not None:
+            change |= given(mentions=list(mentions), mention_all=mention_all or None)
         return (await self._link.call("edit", {**fields, **change}, sequences=True)).get("version")
 
     async def regenerate(self, conversation: str, seq: int) -> None:
@@ -143,14 +147,16 @@ class Operations:
         to_ms: int | None = None,
         after: str | None = None,
         limit: int | None = None,
+        listed: bool = False,
     ) -> SearchPage:
         """The user's visible messages whose text or file names have all terms, the newest first.
 
         Quotes mark a phrase, and a trailing `*` a prefix. `from_ms` and `to_ms` are both included.
-        `after` is the previous page's `next`. Raises `Forbidden` while search is off.
+        `after` is the previous page's `next`. `listed` adds the listed conversations that the user
+        can read without joining. Raises `Forbidden` while search is off.
         """
         params = given(conversation=conversation, sender=sender, from_ms=from_ms, to_ms=to_ms)
-        params |= given(text=text, after=after, limit=limit)
+        params |= given(text=text, after=after, limit=limit, listed=listed or None)
         return SearchPage.parse(await self._link.call("search", params))
 
     async def partial(self, conversation: str, seq: int) -> PartialText:

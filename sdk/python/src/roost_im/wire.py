@@ -54,6 +54,10 @@ Operation = Literal[
     "partial",
     "search",
     "readers",
+    "browse",
+    "notification",
+    "set_quiet_hours",
+    "quiet_hours",
 ]
 
 
@@ -158,6 +162,12 @@ class Message:
     """Whether it counts as unread and causes a notification, although it is a `system` message."""
     version: int = field(default=0, kw_only=True)
     """A number that grows with each edit, by any amount; absent before the first."""
+    mention_all: bool = field(default=False, kw_only=True)
+    """Whether it mentions all members."""
+    alerts: tuple[str, ...] = field(default=(), kw_only=True)
+    """For a silent reply in a quiet thread: the members who take part there, whom it alerts like
+    a mention.
+    """
 
     @property
     def text(self) -> str:
@@ -199,6 +209,8 @@ class Message:
             message.get("interrupted", False),
             message.get("notify", False),
             version=message.get("version", 0),
+            mention_all=message.get("mention_all", False),
+            alerts=tuple(message.get("alerts", ())),
         )
 
 
@@ -270,12 +282,26 @@ class Terms:
     """Who clears the history for themselves; members by default."""
     delete: Who | None = field(default=None, kw_only=True)
     """Who deletes the history for everybody, by setting the retention; admins by default."""
+    mention_all: Who | None = field(default=None, kw_only=True)
+    """Who mentions all members: by default admins in a channel, and elsewhere members."""
     slow_ms: int | None = field(default=None, kw_only=True)
     """Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0
     turns it off.
     """
     managed: bool | None = field(default=None, kw_only=True)
     """Whether it has no owner, and only the backend sets its permissions and roles."""
+    listed: bool | None = field(default=None, kw_only=True)
+    """Whether users find it with `browse` and read it before they join, as long as `join` is
+    `anyone`.
+    """
+    archived: bool | None = field(default=None, kw_only=True)
+    """Whether it is archived: nobody writes, edits, reacts, pins, changes its description, adds
+    or joins.
+    """
+    notices: bool | None = field(default=None, kw_only=True)
+    """Whether a change of its members, owner or name leaves a system message."""
+    quiet_threads: bool | None = field(default=None, kw_only=True)
+    """Whether a reply in a thread is silent, and alerts only those who take part."""
 
     @classmethod
     def parse(cls, found: Json) -> Terms:
@@ -295,8 +321,13 @@ class Terms:
             attach=found.get("attach"),
             clear=found.get("clear"),
             delete=found.get("delete"),
+            mention_all=found.get("mention_all"),
             slow_ms=found.get("slow_ms"),
             managed=found.get("managed"),
+            listed=found.get("listed"),
+            archived=found.get("archived"),
+            notices=found.get("notices"),
+            quiet_threads=found.get("quiet_threads"),
         )
 
 
@@ -340,7 +371,9 @@ class Conversation:
     notifications: bool = True
     """Whether the user has notifications on."""
     mentions: int = 0
-    """How many of the unread messages mention the user; absent if none does."""
+    """How many messages after `read` mention the user or all, or have the user in `alerts`;
+    absent for none.
+    """
     picture: str | None = None
     """Its picture's address."""
     data: Mapping[str, str] = field(default_factory=dict, hash=False)
@@ -389,8 +422,8 @@ class Conversation:
     """The backend's label for it in this user's list."""
     may: tuple[str, ...] | None = field(default=None, kw_only=True)
     """What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`,
-    `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role` and
-    `set_terms`. Nodes before 0.1.5 omit it.
+    `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role`,
+    `set_terms` and `mention_all`. Nodes before 0.1.5 omit it.
     """
 
     @property
@@ -475,6 +508,8 @@ class Profile:
     """
     picture_file: FileRef | None = field(default=None, compare=False, repr=False)
     """Its picture, if that is a file to download."""
+    kind: Literal["guest", "bot"] | None = field(default=None, kw_only=True)
+    """Only the node sets it, and it is absent for an ordinary user."""
 
     @classmethod
     def parse(cls, found: Json, user: str | None = None) -> Profile:
@@ -484,6 +519,7 @@ class Profile:
             found.get("picture"),
             found.get("data", {}),
             picture_file(found.get("picture"), profile=user),
+            kind=found.get("kind"),
         )
 
 
@@ -709,6 +745,8 @@ class UserEntry:
     """When it was last recorded as connected, in milliseconds since the Unix epoch; none if it
     never was.
     """
+    guest_until_ms: int | None = field(default=None, kw_only=True)
+    """When a guest's access ends, in milliseconds since the Unix epoch."""
 
     @classmethod
     def parse(cls, found: Json) -> UserEntry:
@@ -718,6 +756,7 @@ class UserEntry:
             Profile.parse(found["profile"], found["id"]),
             found["suspended"],
             found["last_seen_at_ms"],
+            guest_until_ms=found.get("guest_until_ms"),
         )
 
 

@@ -25,7 +25,7 @@ public struct Conversation: JSONConvertible, Hashable {
     public var memberCount: Int { json.get("member_count") ?? 0 }
     /// Present, and false, if the user turned notifications off.
     public var notifications: Bool { json.get("notifications") ?? true }
-    /// How many of the unread messages mention the user; absent if none does.
+    /// How many messages after `read` mention the user or all, or have the user in `alerts`; absent for none.
     public var mentions: Int { json.get("mentions") ?? 0 }
     /// Its picture's address.
     public var picture: String? { json.get("picture") }
@@ -63,7 +63,7 @@ public struct Conversation: JSONConvertible, Hashable {
     /// The backend's label for it in this user's list.
     public var label: String? { json.get("label") }
     /// What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`,
-    /// `add`, `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it.
+    /// `add`, `remove`, `leave`, `mute`, `set_role`, `set_terms` and `mention_all`. Nodes before 0.1.5 omit it.
     public var may: [String]? { json.get("may") }
 
     init(unchecked json: JSON) { self.json = json }
@@ -199,6 +199,8 @@ public struct Profile: JSONConvertible, Hashable {
     public var picture: String? { json.get("picture") }
     /// The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more.
     public var data: [String: String] { json.get("data") ?? [:] }
+    /// Only the node sets it, and it is absent for an ordinary user.
+    public var kind: UserKind? { json.get("kind") }
 
     init(unchecked json: JSON) { self.json = json }
 
@@ -468,6 +470,10 @@ public struct Message: JSONConvertible, Hashable {
     public var notify: Bool { json.get("notify") ?? false }
     /// A number that grows with each edit, by any amount; absent before the first.
     public var version: Int { json.get("version") ?? 0 }
+    /// Whether it mentions all members.
+    public var mentionAll: Bool { json.get("mention_all") ?? false }
+    /// For a silent reply in a quiet thread: the members who take part there, whom it alerts like a mention.
+    public var alerts: [String] { json.get("alerts") ?? [] }
 
     init(unchecked json: JSON) { self.json = json }
 
@@ -512,10 +518,20 @@ public struct Terms: JSONConvertible, Hashable {
     public var clear: Allowed? { json.get("clear") }
     /// Who deletes the history for everybody, by setting the retention; admins by default.
     public var delete: Allowed? { json.get("delete") }
+    /// Who mentions all members: by default admins in a channel, and elsewhere members.
+    public var mentionAll: Allowed? { json.get("mention_all") }
     /// Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0 turns it off.
     public var slowMs: Int? { json.get("slow_ms") }
     /// Whether it has no owner, and only the backend sets its permissions and roles.
     public var managed: Bool { json.get("managed") ?? false }
+    /// Whether users find it with `browse` and read it before they join, as long as `join` is `anyone`.
+    public var listed: Bool { json.get("listed") ?? false }
+    /// Whether it is archived: nobody writes, edits, reacts, pins, changes its description, adds or joins.
+    public var archived: Bool { json.get("archived") ?? false }
+    /// Whether a change of its members, owner or name leaves a system message.
+    public var notices: Bool { json.get("notices") ?? false }
+    /// Whether a reply in a thread is silent, and alerts only those who take part.
+    public var quietThreads: Bool { json.get("quiet_threads") ?? false }
 
     init(unchecked json: JSON) { self.json = json }
 
@@ -548,6 +564,13 @@ public struct Member: JSONConvertible, Hashable {
         guard Int(json: json["read"]) != nil else { return nil }
         self.json = json
     }
+}
+
+public enum UserKind: String, WireEnum {
+    case guest = "guest"
+    case bot = "bot"
+    /// A value from a later version.
+    case unknown
 }
 
 /// One member's reactions to a message.

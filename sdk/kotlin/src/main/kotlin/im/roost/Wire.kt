@@ -27,7 +27,7 @@ public data class Conversation internal constructor(
     val memberCount: Long,
     /** Present, and false, if the user turned notifications off. */
     val notifications: Boolean,
-    /** How many of the unread messages mention the user; absent if none does. */
+    /** How many messages after `read` mention the user or all, or have the user in `alerts`; absent for none. */
     val mentions: Long,
     /** Its picture's address. */
     val picture: String?,
@@ -63,7 +63,7 @@ public data class Conversation internal constructor(
     val deliveredTo: Long?,
     /** The backend's label for it in this user's list. */
     val label: String?,
-    /** What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it. */
+    /** What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role`, `set_terms` and `mention_all`. Nodes before 0.1.5 omit it. */
     val may: List<String>?,
 ) {
     public companion object {
@@ -200,6 +200,8 @@ public data class Profile internal constructor(
     val picture: String?,
     /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
     val data: Map<String, String>,
+    /** Only the node sets it, and it is absent for an ordinary user. */
+    val kind: UserKind?,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -208,6 +210,7 @@ public data class Profile internal constructor(
             json.value("name")?.let { it as String },
             json.value("picture")?.let { it as String },
             json.value("data")?.let { (it as JSONObject).strings() } ?: emptyMap(),
+            json.value("kind")?.let { UserKind.fromJson(it) },
         )
     }
 }
@@ -635,6 +638,10 @@ public data class Message internal constructor(
     val notify: Boolean,
     /** A number that grows with each edit, by any amount; absent before the first. */
     val version: Long,
+    /** Whether it mentions all members. */
+    val mentionAll: Boolean,
+    /** For a silent reply in a quiet thread: the members who take part there, whom it alerts like a mention. */
+    val alerts: List<String>,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -663,6 +670,8 @@ public data class Message internal constructor(
             json.value("interrupted")?.let { it as Boolean } ?: false,
             json.value("notify")?.let { it as Boolean } ?: false,
             json.value("version")?.let { (it as Number).toLong() } ?: 0,
+            json.value("mention_all")?.let { it as Boolean } ?: false,
+            json.value("alerts")?.let { (it as JSONArray).elements().map { it as String } } ?: emptyList(),
         )
     }
 }
@@ -697,10 +706,20 @@ public data class Terms internal constructor(
     val clear: Allowed?,
     /** Who deletes the history for everybody, by setting the retention; admins by default. */
     val delete: Allowed?,
+    /** Who mentions all members: by default admins in a channel, and elsewhere members. */
+    val mentionAll: Allowed?,
     /** Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0 turns it off. */
     val slowMs: Long?,
     /** Whether it has no owner, and only the backend sets its permissions and roles. */
     val managed: Boolean,
+    /** Whether users find it with `browse` and read it before they join, as long as `join` is `anyone`. */
+    val listed: Boolean,
+    /** Whether it is archived: nobody writes, edits, reacts, pins, changes its description, adds or joins. */
+    val archived: Boolean,
+    /** Whether a change of its members, owner or name leaves a system message. */
+    val notices: Boolean,
+    /** Whether a reply in a thread is silent, and alerts only those who take part. */
+    val quietThreads: Boolean,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -720,8 +739,13 @@ public data class Terms internal constructor(
             json.value("attach")?.let { Allowed.fromJson(it) },
             json.value("clear")?.let { Allowed.fromJson(it) },
             json.value("delete")?.let { Allowed.fromJson(it) },
+            json.value("mention_all")?.let { Allowed.fromJson(it) },
             json.value("slow_ms")?.let { (it as Number).toLong() },
             json.value("managed")?.let { it as Boolean } ?: false,
+            json.value("listed")?.let { it as Boolean } ?: false,
+            json.value("archived")?.let { it as Boolean } ?: false,
+            json.value("notices")?.let { it as Boolean } ?: false,
+            json.value("quiet_threads")?.let { it as Boolean } ?: false,
         )
     }
 }
@@ -746,6 +770,18 @@ public data class Member internal constructor(
             (json.get("read") as Number).toLong(),
             json.value("muted_until_ms")?.let { (it as Number).toLong() },
         )
+    }
+}
+
+public enum class UserKind(internal val wire: String) {
+    GUEST("guest"),
+    BOT("bot"),
+
+    /** A value from a later version. */
+    UNKNOWN("unknown");
+
+    internal companion object {
+        fun fromJson(json: Any) = entries.find { it.wire == json } ?: UNKNOWN
     }
 }
 
