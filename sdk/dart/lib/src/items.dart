@@ -133,7 +133,7 @@ extension Items on Cache {
       final summary = conv.edit()!..addAll({'tail': seq, 'last': json, 'hidden': false, 'active_at_ms': received.atMs});
       if (!isOwn) {
         summary.increment('unread');
-        if (received.mentions.contains(user)) summary.increment('mentions');
+        if (received.mentionAll || received.mentions.contains(user)) summary.increment('mentions');
       } else if (summary['read'] == seq - 1 && !summary.flag('marked_unread')) {
         markRead(summary, seq);
       } else {

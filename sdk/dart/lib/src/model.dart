@@ -274,12 +274,18 @@ final class NewTerms {
     this.attach,
     this.delete,
     this.slowMs,
+    this.mentionAll,
+    this.listed,
+    this.archived,
+    this.notices,
+    this.quietThreads,
   });
 
-  final Who? write, add, change, remove, recall, edit, react, pin, attach, delete;
+  final Who? write, add, change, remove, recall, edit, react, pin, attach, delete, mentionAll;
   final Past? history;
   final Joining? join;
   final int? slowMs;
+  final bool? listed, archived, notices, quietThreads;
 
   /// Converts to the wire format.
   Json toJson() => {
@@ -296,5 +302,10 @@ final class NewTerms {
     'attach': ?attach?.name,
     'delete': ?delete?.name,
     'slow_ms': ?slowMs,
+    'mention_all': ?mentionAll?.name,
+    'listed': ?listed,
+    'archived': ?archived,
+    'notices': ?notices,
+    'quiet_threads': ?quietThreads,
   };
 }

@@ -71,6 +71,7 @@ extension RoostOperations on Roost {
     String? after,
     int? fromMs,
     int? toMs,
+    bool? listed,
   }) => call('search', {
     'text': text,
     'conversation': ?conversation,
@@ -78,6 +79,7 @@ extension RoostOperations on Roost {
     'after': ?after,
     'from_ms': ?fromMs,
     'to_ms': ?toMs,
+    'listed': ?listed,
   }).then(SearchPage.fromJson);
 
   /// Joins a group or channel that is open to anyone.

@@ -155,7 +155,7 @@ extension Responses on Cache {
               !message.silent &&
               (!message.system || message.notify),
         )
-        .map((message) => (expiry: conv.expiry(message), isMention: message.mentions.contains(user)))
+        .map((it) => (expiry: conv.expiry(it), isMention: it.mentionAll || it.mentions.contains(user)))
         .toList();
     if (conv.retainedUpTo > 0) {
       conv.edit()?.addAll({

@@ -13,6 +13,7 @@ public struct Draft: Hashable, Sendable {
     public var replyTo: Int?
     public var thread: Int?
     public var mentions: [String]
+    public var mentionAll = false
     public var data: [String: String] = [:]
     /// A silent message causes no notification, and does not count as unread.
     public var isSilent = false
@@ -33,6 +34,7 @@ public struct Draft: Hashable, Sendable {
         var fields: JSON = [
             "content_type": contentType, "files": files.nonEmpty, "reply_to": replyTo, "thread": thread, "mentions": mentions.nonEmpty,
             "data": data.nonEmpty, "ttl_ms": ttl?.ms, "silent": isSilent, "streaming": isStreaming, "keep_unread": thread != nil,
+            "mention_all": mentionAll,
         ]
         if let bytes { fields["body_base64"] = bytes.base64EncodedString().json } else { fields["body"] = body.json }
         return .object(fields.fields.filter { $0.value != .bool(false) })

@@ -95,11 +95,14 @@ extension Message: Identifiable {
 extension Terms {
     public init(
         write: Who? = nil, add: Who? = nil, change: Who? = nil, history: Past? = nil, join: Joining? = nil, remove: Who? = nil,
-        recall: Who? = nil, edit: Who? = nil, react: Who? = nil, pin: Who? = nil, attach: Who? = nil, delete: Who? = nil, slowMs: Int? = nil
+        recall: Who? = nil, edit: Who? = nil, react: Who? = nil, pin: Who? = nil, attach: Who? = nil, delete: Who? = nil,
+        slowMs: Int? = nil, mentionAll: Who? = nil, listed: Bool? = nil, archived: Bool? = nil, notices: Bool? = nil,
+        quietThreads: Bool? = nil
     ) {
         json = [
             "write": write, "add": add, "change": change, "history": history, "join": join, "remove": remove, "recall": recall,
-            "edit": edit, "react": react, "pin": pin, "attach": attach, "delete": delete, "slow_ms": slowMs,
+            "edit": edit, "react": react, "pin": pin, "attach": attach, "delete": delete, "slow_ms": slowMs, "mention_all": mentionAll,
+            "listed": listed, "archived": archived, "notices": notices, "quiet_threads": quietThreads,
         ]
     }
 }

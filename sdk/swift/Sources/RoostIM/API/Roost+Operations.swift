@@ -113,11 +113,11 @@ extension Roost {
     /// Searches on the server. `history(_:around:)` opens a hit.
     public func search(
         _ text: String, in conversation: String? = nil, sender: String? = nil, from: Date? = nil, to: Date? = nil, after: String? = nil,
-        limit: Int? = nil
+        limit: Int? = nil, listed: Bool? = nil
     ) async throws -> SearchPage {
         let fields: JSON = [
             "text": text, "conversation": conversation, "sender": sender, "from_ms": from?.ms, "to_ms": to?.ms, "after": after,
-            "limit": limit,
+            "limit": limit, "listed": listed,
         ]
         return try await call("search", fields).decoded()
     }

@@ -110,7 +110,7 @@ extension Store {
             if summary.read == seq - 1, !summary.markedUnread { summary.markRead(to: seq) } else { conv.isStale = true }
         } else {
             summary.json["unread"] = .int(summary.unread + 1)
-            if message.mentions.contains(where: user.isSame) { summary.json["mentions"] = .int(summary.mentions + 1) }
+            if message.mentionAll || message.mentions.contains(where: user.isSame) { summary.json["mentions"] = .int(summary.mentions + 1) }
         }
         conv.summary = summary
         conv.refreshAt = min(conv.refreshAt, conv.expiry(of: message))

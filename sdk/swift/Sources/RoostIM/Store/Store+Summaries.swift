@@ -65,7 +65,7 @@ extension Store {
                 let isUnread = isCountable && !message.silent && message.seq > summary.read
                 if isUnread || last == nil { conv.refreshAt = min(conv.refreshAt, conv.expiry(of: message)) }
                 if isUnread { unread += 1 }
-                if isUnread, message.mentions.contains(where: user.isSame) { mentions += 1 }
+                if isUnread, message.mentionAll || message.mentions.contains(where: user.isSame) { mentions += 1 }
                 last = last ?? message
             }
         }

@@ -100,7 +100,7 @@ private fun Cache.applyMessage(conv: ConversationRecord, json: JSONObject, messa
         conv.edit {
             put("tail", message.seq).put("last", json).put("active_at_ms", message.atMs).remove("hidden")
             if (!isOwn) increment("unread")
-            if (!isOwn && user in message.mentions) increment("mentions")
+            if (!isOwn && (message.mentionAll || user in message.mentions)) increment("mentions")
         }
         val advances = isOwn && conv.summary?.let { it.read == message.seq - 1 && !it.markedUnread } == true
         if (advances) conv.markRead(message.seq)

@@ -50,6 +50,11 @@ public class NewTerms @JvmOverloads constructor(
     public val attach: Who? = null,
     public val delete: Who? = null,
     public val slowMs: Long? = null,
+    public val mentionAll: Who? = null,
+    public val listed: Boolean? = null,
+    public val archived: Boolean? = null,
+    public val notices: Boolean? = null,
+    public val quietThreads: Boolean? = null,
 ) {
     internal fun toJson() = json(
         "write" to write?.wire,
@@ -65,6 +70,11 @@ public class NewTerms @JvmOverloads constructor(
         "attach" to attach?.wire,
         "delete" to delete?.wire,
         "slow_ms" to slowMs,
+        "mention_all" to mentionAll?.wire,
+        "listed" to listed,
+        "archived" to archived,
+        "notices" to notices,
+        "quiet_threads" to quietThreads,
     )
 }
 

@@ -69,8 +69,10 @@ public suspend fun Roost.search(
     after: String? = null,
     fromMs: Long? = null,
     toMs: Long? = null,
-): SearchPage =
-    SearchPage.fromJson(callIn(conversation, "search", "text" to text, "sender" to sender, "after" to after, "from_ms" to fromMs, "to_ms" to toMs))
+    listed: Boolean? = null,
+): SearchPage = SearchPage.fromJson(
+    callIn(conversation, "search", "text" to text, "sender" to sender, "after" to after, "from_ms" to fromMs, "to_ms" to toMs, "listed" to listed),
+)
 
 /** Joins a group or channel that is open to anyone. */
 public suspend fun Roost.join(conversation: String) {

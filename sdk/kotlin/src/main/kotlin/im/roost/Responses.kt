@@ -69,7 +69,7 @@ private fun Cache.recountUnread(conv: ConversationRecord, reported: Summary, nod
     val stored = if (conv.retainedUpTo > 0) messages(conv) else emptySequence()
     val unread = stored.map(Message::fromJson).takeWhile { it.seq > summary.read }
         .filter { conv.expiry(it) > nodeTime && it.sender != user && !it.silent && (!it.system || it.notify) }
-        .map { conv.expiry(it) to (user in it.mentions) }.toList()
+        .map { conv.expiry(it) to (it.mentionAll || user in it.mentions) }.toList()
     if (conv.retainedUpTo > 0) {
         val newest = stored.find { conv.expiry(Message.fromJson(it)) > nodeTime }
         conv.edit {

@@ -146,6 +146,7 @@ public class Roost private constructor(internal val engine: Engine) {
         localFiles: List<LocalFile> = emptyList(),
         forwarded: List<ForwardedFile> = emptyList(),
         streaming: Boolean = false,
+        mentionAll: Boolean = false,
     ): Delivery {
         requireTarget(to, conversation)
         require(bytes == null || body.isEmpty()) { "pass either body or bytes" }
@@ -161,6 +162,7 @@ public class Roost private constructor(internal val engine: Engine) {
             "thread" to thread,
             "keep_unread" to keepUnread.takeIf { thread != null },
             "mentions" to mentions.ifEmpty { null },
+            "mention_all" to mentionAll.takeIf { it },
             "data" to data.ifEmpty { null },
             "silent" to silent.takeIf { it },
             "ttl_ms" to ttl?.inWholeMilliseconds,
