@@ -173,6 +173,21 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     }
     .start(collector, "file_deletion");
     Scan {
+        every: expire_every.min(ERASE_INTERVAL),
+        is_timed: true,
+        pause: STEP_INTERVAL,
+        log_message: "ended the access of guests, or deleted what a lifted legal hold had kept",
+        begin: || false,
+        step: |view, is_done, now_ms| {
+            Ok(until_empty(
+                view.ended_guests(now_ms)?.into_iter().chain(view.preserved_sweep()?),
+                is_done,
+            ))
+        },
+        has_ended: |is_done| *is_done,
+    }
+    .start(collector, "guests_and_holds");
+    Scan {
         every: expire_every,
         is_timed: true,
         pause: STEP_INTERVAL,

@@ -54,6 +54,8 @@ pub struct Request {
     pub query: Query,
     /// The user whose view is searched; `None` for everything.
     pub reader: Option<UserId>,
+    /// Whether that view includes the listed conversations that the user may read before joining.
+    pub with_listed: bool,
     /// Restricts the search to this conversation.
     pub conversation: Option<ConversationId>,
     /// Restricts the search to this sender.
@@ -72,7 +74,17 @@ impl Request {
     /// A search of everything, without filters.
     pub fn new(query: Query, limit: usize, now_ms: u64) -> Self {
         let (reader, conversation, sender, after) = Default::default();
-        Self { query, reader, conversation, sender, times: 0..=u64::MAX, after, limit, now_ms }
+        Self {
+            query,
+            reader,
+            with_listed: false,
+            conversation,
+            sender,
+            times: 0..=u64::MAX,
+            after,
+            limit,
+            now_ms,
+        }
     }
 }
 
@@ -214,15 +226,24 @@ fn listed_conversations(
     Ok(match (&request.conversation, &request.reader) {
         (Some(conversation), _) => Some(vec![conversation.clone()]),
         (None, Some(reader)) => {
-            Some(with_view(store, |view| view.conversation_ids(reader, max + 1))?)
-                .filter(|all| all.len() <= max)
+            let mut all = with_view(store, |view| view.conversation_ids(reader, max + 1))?;
+            if request.with_listed {
+                all.extend(with_view(store, |view| view.listed_after(None, max + 1))?);
+                all.sort_unstable();
+                all.dedup();
+            }
+            Some(all).filter(|all| all.len() <= max)
         }
         (None, None) => None,
     })
 }
 
 fn may_read(view: &View<'_>, request: &Request, id: &ConversationId) -> Result<bool, Fault> {
-    request.reader.as_ref().map_or(Ok(true), |reader| Ok(view.role_of(reader, id)?.is_some()))
+    match &request.reader {
+        Some(reader) if request.with_listed => view.may_read(reader, id),
+        Some(reader) => Ok(view.role_of(reader, id)?.is_some()),
+        None => Ok(true),
+    }
 }
 
 /// Where the reader's history of a conversation begins; `None` if it has none.

@@ -39,6 +39,15 @@ pub struct NamePage {
 impl NamePage {
     /// Indexes people by ID and name.
     pub fn of<'a>(people: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+        Self::build(people, true)
+    }
+
+    /// Like [`Self::of`], for things whose IDs have no words worth finding.
+    pub fn of_names<'a>(named: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+        Self::build(named, false)
+    }
+
+    fn build<'a>(people: impl IntoIterator<Item = (&'a str, &'a str)>, has_id_words: bool) -> Self {
         let mut texts = Vec::new();
         for (id, name) in people {
             let plain = words(name);
@@ -48,7 +57,7 @@ impl NamePage {
                 (joined != name).then(|| words(&joined)),
                 (!name.is_ascii()).then(|| words(&with_digraphs(name))),
                 without_digraphs(&plain),
-                Some(words(id)),
+                has_id_words.then(|| words(id)),
             ];
             let spellings = others.iter().flatten().filter(|it| **it != plain).chain([&plain]);
             let mut text = String::new();

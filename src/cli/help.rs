@@ -7,7 +7,10 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Run", &["serve", "dev", "status", "open", "token", "revoke"]),
     ("Chat", &["send", "tail", "history", "search", "group", "file", "user", "report"]),
     ("Integrate", &["sign-in", "webhook", "push", "filter", "policy", "wechat"]),
-    ("Manage data", &["backup", "restore", "import", "export", "disk", "queue", "erasure"]),
+    (
+        "Manage data",
+        &["backup", "restore", "import", "export", "disk", "queue", "retention", "hold", "erasure"],
+    ),
     (
         "Manage the cluster",
         &["node", "join", "upgrade", "keys", "health", "wait", "check", "recover"],

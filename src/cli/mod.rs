@@ -13,9 +13,9 @@ use futures_util::future::LocalBoxFuture;
 use roost_config::quote::{abridge, escape_except};
 use roost_config::variables::without_empty;
 use roost_tools::{
-    bench, dev, disk, erasure, exit, file, filter, group, health, history, import, keys, node,
-    open, output, policy, prove, push, queue, replay, report, revoke, search, send, status, tail,
-    token, upgrade, user, wait, webhook, wechat,
+    bench, dev, disk, erasure, exit, file, filter, group, health, history, hold, import, keys,
+    node, open, output, policy, prove, push, queue, replay, report, retention, revoke, search,
+    send, status, tail, token, upgrade, user, wait, webhook, wechat,
 };
 
 mod owner;
@@ -58,6 +58,8 @@ enum Command {
     Queue(queue::Queue),
     Disk(disk::Disk),
     Erasure(erasure::Erasure),
+    Retention(retention::Retention),
+    Hold(hold::Hold),
     User(user::User),
     Report(report::Report),
     File(file::File),
@@ -118,6 +120,8 @@ pub fn main() -> ExitCode {
         Command::Queue(queue) => run(queue.run()),
         Command::Disk(disk) => run(disk.run()),
         Command::Erasure(erasure) => run(erasure.run()),
+        Command::Retention(retention) => run(retention.run()),
+        Command::Hold(hold) => run(hold.run()),
         Command::User(user) => run(user.run()),
         Command::File(file) => run(file.run()),
         Command::Report(report) => run(report.run()),

@@ -159,6 +159,12 @@ pub mod version {
     pub const RETURNING_DEVICES: u32 = SAFE_DEFAULTS;
     /// A node redeems a link to a page at the peer that created it.
     pub const SHARED_LINKS: u32 = SAFE_DEFAULTS;
+    /// Listed and archived conversations, lines for changes, mentions of all, quiet threads and quiet hours.
+    pub const CHANNELS: u32 = SAFE_DEFAULTS;
+    /// Guests, bots and incoming webhooks.
+    pub const USER_KINDS: u32 = SAFE_DEFAULTS;
+    /// A default retention, and legal holds.
+    pub const COMPLIANCE: u32 = SAFE_DEFAULTS;
 
     /// The previous release's version. Below it, a node replays, votes and replicates, but serves no client, and the leader
     /// proposes only an activation. So only `apply` needs to know older versions.
@@ -294,6 +300,18 @@ pub(crate) enum Kind {
     OlderOwnUnread = 172,
     FileHolder = 173,
     HolderMigration = 174,
+    Listed = 175,
+    MentionsOfAll = 176,
+    QuietHours = 177,
+    IncomingWebhook = 178,
+    GuestEnd = 179,
+    DefaultRetention = 180,
+    OwnRetention = 181,
+    LegalHolds = 182,
+    Preserved = 183,
+    PreservedFile = 184,
+    PreservedCount = 185,
+    PreservedSweep = 186,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

@@ -1,4 +1,4 @@
-//! How a backend governs a conversation: permissions for every action, slow mode, and labels.
+//! How a backend governs a conversation: permissions for every action, slow mode, switches, and labels.
 //!
 //! This module stores them. [`rights`](crate::members::rights) decides what they allow.
 
@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
-use crate::Fault;
 use crate::command::Rejection;
 use crate::conversations::Terms;
 use crate::members::{MAX_MEMBERS_PER_COMMAND, Role};
@@ -18,6 +17,7 @@ use crate::store::metadata::Metadata;
 use crate::store::tx::Tx;
 use crate::store::{View, metadata};
 use crate::streams::read::StreamLookup as _;
+use crate::{Fault, version};
 
 /// Longest label, in bytes.
 pub const MAX_LABEL_BYTES: usize = 64;
@@ -39,12 +39,16 @@ pub enum Permission {
     Attach,
     Clear,
     Delete,
+    MentionAll,
 }
 
 impl Permission {
-    pub const ALL: [Self; 12] = {
+    pub const ALL: [Self; 13] = {
         use Permission::*;
-        [Write, Add, Change, Leave, Remove, Recall, Edit, React, Pin, Attach, Clear, Delete]
+        [
+            Write, Add, Change, Leave, Remove, Recall, Edit, React, Pin, Attach, Clear, Delete,
+            MentionAll,
+        ]
     };
 
     /// Whether [`Terms`] set it.
@@ -66,17 +70,91 @@ pub enum Allowed {
     Backend,
 }
 
-/// The permissions beyond a conversation's [`Terms`], which they override. In a change, unset ones stay.
+/// A setting of a conversation that is off until it is turned on. The order is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Switch {
+    /// While it is open, anybody finds and reads it.
+    Listed,
+    /// Nobody adds to it.
+    Archived,
+    /// A change of its members or name leaves a line.
+    Notices,
+    /// A reply in a thread alerts only those who take part.
+    QuietThreads,
+}
+
+impl Switch {
+    pub const ALL: [Self; 4] = [Self::Listed, Self::Archived, Self::Notices, Self::QuietThreads];
+}
+
+/// The permissions beyond a conversation's [`Terms`], which they override, and its switches. In a change, unset ones stay.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredControls", into = "StoredControls")]
 pub struct Controls {
     allowed: [Option<Allowed>; Permission::ALL.len()],
+    switches: [Option<bool>; Switch::ALL.len()],
     /// The minimum time between two messages of a member, in milliseconds. 0 turns slow mode off.
     pub slow_ms: Option<u64>,
     /// Whether the conversation has no owner, and only a backend changes its permissions.
     pub managed: Option<bool>,
 }
 
+/// Controls as encoded in records and commands.
+#[derive(Serialize, Deserialize)]
+struct StoredControls([Option<Allowed>; 12], Option<u64>, ControlsTail);
+
+/// The first two variants encode like `managed: Option<bool>`, which was the last field.
+#[derive(Serialize, Deserialize)]
+enum ControlsTail {
+    Unset,
+    Managed(bool),
+    /// Since version 22: `managed`, who mentions all, and the switches.
+    Extended(Option<bool>, Option<Allowed>, [Option<bool>; 4]),
+}
+
+impl From<Controls> for StoredControls {
+    fn from(controls: Controls) -> Self {
+        let Controls { allowed: [first @ .., mention_all], switches, slow_ms, managed } = controls;
+        let tail = match managed {
+            _ if controls.is_extended() => ControlsTail::Extended(managed, mention_all, switches),
+            Some(managed) => ControlsTail::Managed(managed),
+            None => ControlsTail::Unset,
+        };
+        Self(first, slow_ms, tail)
+    }
+}
+
+impl From<StoredControls> for Controls {
+    fn from(StoredControls(first, slow_ms, tail): StoredControls) -> Self {
+        let (managed, mention_all, switches) = match tail {
+            ControlsTail::Unset => Default::default(),
+            ControlsTail::Managed(managed) => (Some(managed), None, Default::default()),
+            ControlsTail::Extended(managed, mention_all, switches) => {
+                (managed, mention_all, switches)
+            }
+        };
+        let allowed = std::array::from_fn(|index| first.get(index).copied().unwrap_or(mention_all));
+        Self { allowed, switches, slow_ms, managed }
+    }
+}
+
 impl Controls {
+    pub fn switch(&self, switch: Switch) -> Option<bool> {
+        self.switches[switch as usize]
+    }
+
+    pub fn set_switch(&mut self, switch: Switch, on: Option<bool>) {
+        self.switches[switch as usize] = on;
+    }
+
+    pub fn is_on(&self, switch: Switch) -> bool {
+        self.switch(switch) == Some(true)
+    }
+
+    fn is_extended(&self) -> bool {
+        self.who(Permission::MentionAll).is_some() || self.switches.iter().any(Option::is_some)
+    }
+
     pub fn who(&self, permission: Permission) -> Option<Allowed> {
         self.allowed[permission as usize]
     }
@@ -96,6 +174,9 @@ impl Controls {
                 self.set(permission, change.who(permission));
             }
         }
+        for switch in Switch::ALL {
+            self.set_switch(switch, change.switch(switch).or(self.switch(switch)).filter(|on| *on));
+        }
         self.slow_ms = change.slow_ms.or(self.slow_ms).filter(|ms| *ms > 0);
         self.managed = change.managed.or(self.managed).filter(|is_managed| *is_managed);
         self
@@ -113,6 +194,11 @@ pub struct Governance {
 }
 
 impl Governance {
+    /// The state machine version that this value needs.
+    pub(crate) fn version(&self) -> u32 {
+        if self.controls.is_extended() { version::CHANNELS } else { version::GOVERNANCE }
+    }
+
     pub(crate) fn has_labels(&self) -> bool {
         self.label.is_some() || !self.labels.is_empty()
     }
@@ -335,6 +421,12 @@ mod tests {
         let record = Governed { controls, label: Some("a".into()) };
         let golden = [&[1, 1, 2][..], &[0; 10], &[1, 1, 1, 9, 1, 1, 1, 1, b'a']].concat();
         assert_eq!(crate::codec::encode(&record), golden);
+        controls.set(Permission::MentionAll, Some(Allowed::Admins));
+        controls.set_switch(Switch::Archived, Some(true));
+        let tail = [1, 1, 1, 9, 2, 1, 1, 1, 1, 0, 1, 1, 0, 0];
+        assert_eq!(crate::codec::encode(&controls), [&[1, 1, 2][..], &[0; 10], &tail].concat());
+        assert_eq!(Controls::from(StoredControls::from(controls)), controls);
+        assert!(Switch::ALL.iter().enumerate().all(|(index, it)| *it as usize == index));
         assert!(Permission::ALL.iter().enumerate().all(|(index, it)| *it as usize == index));
     }
 }

@@ -44,6 +44,7 @@ pub mod reports;
 mod search;
 pub mod files;
 pub mod retention;
+pub mod legal_holds;
 pub mod users;
 pub mod webhooks;
 pub mod bots;

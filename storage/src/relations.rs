@@ -242,6 +242,7 @@ pub(crate) fn with_blocks(
     peer: &UserId,
     mut request: NewConversation,
 ) -> Result<NewConversation, Refusal> {
+    users::kind::check_reach(tx, creator, peer)?;
     check_not_deleted(tx, [creator, peer])?;
     check_not_blocked(tx, creator, [peer])?;
     if tx.relation(creator, peer)?.blocks
@@ -259,6 +260,9 @@ pub(crate) fn update(
     other: &UserId,
     update: RelationUpdate,
 ) -> Result<Reply, Refusal> {
+    if update.contact == Some(true) {
+        users::kind::check_reach(tx, user, other)?;
+    }
     check_not_deleted(tx, [user, other])?;
     relate(tx, user, other, update)
 }

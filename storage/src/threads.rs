@@ -101,6 +101,7 @@ impl IndexEntries {
 /// Rejects fields that only the store may set.
 pub(crate) fn check_requested(extras: &Extras) -> Result<(), Rejection> {
     if extras.replies == Replies::default()
+        && extras.alerts.is_empty()
         && matches!(extras.progress, Progress::Whole | Progress::Streaming)
     {
         return Ok(());

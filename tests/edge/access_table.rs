@@ -13,7 +13,9 @@ use crate::bots::wait_for_newest_version;
 use crate::concurrent::connect;
 use crate::events::feed_cursor;
 use crate::refusals;
+use crate::support::eventually;
 use crate::support::{DEADLINE, TestNode, code};
+use crate::teams::make_guest;
 
 /// The least rights that a route admits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,7 +30,7 @@ enum Level {
 #[rustfmt::skip]
 const ROUTES: &[(Level, &str, &str)] = &[
     (Level::Anybody, "", "websocket beginSession logout downloadSignedFile webPushKey verifyWeChatUrl receiveWeChatCallback \
-        readSignInOptions startSignIn signIn authority join healthz readyz metrics openapi"),
+        postToIncomingWebhook readSignInOptions startSignIn signIn authority join healthz readyz metrics openapi"),
     (Level::User, "", "createPhoneLink showDev killNode findPeople renewSignIn listOwnDevices inviteOwnDevice signOutOwnDevice"),
     (Level::User, "read", "listFiles* downloadFile* signFileUrls* showFileUsage"),
     (Level::User, "send", "uploadFile createUpload overrideUploadMethod cancelUpload showUpload continueUpload"),
@@ -54,7 +56,9 @@ const ROUTES: &[(Level, &str, &str)] = &[
         showBackups setBackups getCluster addNode moveNode removeNode promoteNode demoteNode moveLeader checkNode getCa \
         startCaRotation cancelCaRotation finishCaRotation tokenKeys retireTokenKey revokeName revokeUserTokens revokeFileUrls \
         revokeLogoutKeys showPreset showUsage getVerdict acceptClock setSignIn readSignIn removeSignIn invitePeople \
-        cancelInvitations releaseUser listInvitations readPeopleList endSession"),
+        cancelInvitations releaseUser listInvitations readPeopleList endSession \
+        setGuest endGuest listIncomingWebhooks createIncomingWebhook revokeIncomingWebhook showDefaultRetention setDefaultRetention \
+        tryDefaultRetention listHolds holdUser liftUserHold holdConversation liftConversationHold exportPreserved listAllConversationsOfUser"),
 ];
 
 /// Whether a user can call the route with this `operationId`.
@@ -66,17 +70,20 @@ pub(crate) fn admits_users(id: &str) -> bool {
 /// Each scope, with the operations that it allows in a user's name.
 #[rustfmt::skip]
 const OPERATIONS: &[(&str, &str)] = &[
-    ("read", "pull history conversations members profiles relations conversation unread reactions partial search readers"),
+    ("read", "pull history conversations members profiles relations conversation unread reactions partial search readers \
+        browse notification quiet_hours"),
     ("send", "send read edit recall typing react signal append"),
     ("conversations", "create_conversation add_members remove_members leave change_conversation set_retention set_role \
         arrange mute ban pin join set_notifications"),
-    ("users", "set_profile set_relation"),
+    ("users", "set_profile set_relation set_quiet_hours"),
     ("reports", "report"),
     ("tokens", ""), ("feed", ""), ("delete_users", ""), ("wechat", ""),
 ];
 
 /// Every parameter of a path. No conversation, node or key has it.
 const ID: &str = "9";
+
+const GUEST: &str = "guest";
 
 /// Whether a response says that the token lacks rights, a scope or the conversation. A handler may forbid more.
 fn is_denial(status: u16, text: &str) -> bool {
@@ -91,6 +98,7 @@ fn is_denial(status: u16, text: &str) -> bool {
 fn callers(level: Level, scope: &str, is_for_one: bool) -> Vec<(Value, bool)> {
     let mut all = vec![
         (json!({}), level <= Level::User),
+        (json!({ "sub": GUEST }), level <= Level::User),
         (json!({ "backend": true }), level <= Level::Backend),
         (json!({ "admin": true }), true),
         (json!({ "admin": true, "roost_scopes": [] }), false),
@@ -109,6 +117,13 @@ async fn every_route_admits_exactly_the_callers_of_its_row() {
     let revoked = node.mint("gone", None, true);
     node.admin_request("POST", "/v1/users/gone/sign-out", None).await;
     let expired = node.with_claims(&json!({ "sub": "root", "admin": true, "exp": 1 }));
+    make_guest(&node, GUEST, &[], 3_600_000).await;
+    make_guest(&node, "former-guest", &[], 500).await;
+    let ended = node.token("former-guest");
+    eventually("the guest's end", async || {
+        node.http("GET", "/v1/files", Some(&ended), None).await.0 == 401
+    })
+    .await;
     let client =
         Client::builder().tls_built_in_root_certs(false).timeout(DEADLINE).build().unwrap();
     let rows = ROUTES
@@ -142,12 +157,12 @@ async fn every_route_admits_exactly_the_callers_of_its_row() {
                 let response = request.send().await.unwrap();
                 (response.status().as_u16(), response.text().await.unwrap())
             };
-            for token in ["", "garbage", &expired, &revoked] {
+            for token in ["", "garbage", &expired, &revoked, &ended] {
                 let (status, text) = call(token).await;
                 assert_eq!(status == 401, level > Level::Anybody, "{id}: {status} {text}");
             }
             for (mut claims, is_admitted) in callers(level, scope, marked.ends_with('*')) {
-                claims["sub"] = "caller".into();
+                claims.as_object_mut().unwrap().entry("sub").or_insert("caller".into());
                 let (status, text) = call(&node.with_claims(&claims)).await;
                 let is_admitted = is_admitted || level == Level::Anybody;
                 assert!(
@@ -171,7 +186,7 @@ async fn every_operation_in_a_users_name_needs_its_scope() {
             OPERATIONS.iter().find(|(_, names)| names.split(' ').any(|it| it == kind.as_str()));
         let (scope, _) = row.unwrap_or_else(|| panic!("{kind:?} has no row"));
         for (mut claims, is_admitted) in callers(Level::Backend, scope, false) {
-            claims["sub"] = "caller".into();
+            claims.as_object_mut().unwrap().entry("sub").or_insert("caller".into());
             let token = node.with_claims(&claims);
             let (status, answer) = node
                 .http("POST", "/v1/users/ann/requests", Some(&token), Some(request.clone()))

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 
 /// The operations that take `applied`.
-const READS: [&str; 10] = [
+const READS: [&str; 11] = [
+    "browse",
     "pull",
     "history",
     "search",

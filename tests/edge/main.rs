@@ -17,6 +17,7 @@ mod many_clients;
 mod cut_off;
 mod delivery;
 mod devices;
+mod teams;
 mod timeouts;
 mod slow_links;
 mod people;

@@ -81,12 +81,16 @@ fn operation(kind: Kind) -> (Value, Requirement) {
     match kind {
         Kind::Pull => (json!({ "after": 0 }), Nothing),
         Kind::Ack => (json!({ "seq": 0 }), Nothing),
+        Kind::Notification => (json!({ "seq": 1 }), Nothing),
         Kind::Connect
         | Kind::Ping
         | Kind::Conversations
         | Kind::Unread
         | Kind::Relations
         | Kind::SetProfile
+        | Kind::Browse
+        | Kind::QuietHours
+        | Kind::SetQuietHours
         | Kind::SetPush => (json!({}), Nothing),
         Kind::Presence | Kind::Profiles => (json!({ "users": ["alice"] }), Nothing),
         Kind::SetRelation => (json!({ "user": "alice", "contact": true }), NotBlocked),

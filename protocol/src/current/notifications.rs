@@ -37,3 +37,41 @@ impl FromFields for SetNotifications {
         })
     }
 }
+
+request! {
+    /// Asks whether a message is to notify the user now, by the rules of push notifications. For a page that notifies by itself.
+    pub struct Notification {
+        conversation: id,
+        /// The message.
+        seq: seq,
+    }
+}
+
+response! {
+    /// Whether a message notifies.
+    pub struct Notify {
+        /// False also for a message that the user cannot see.
+        notify: plain(bool),
+    }
+}
+
+request! {
+    /// The daily hours in which the user is not notified. Either all fields are set, or none.
+    #[derive(serde::Deserialize)]
+    pub struct QuietHours {
+        /// When they begin, in minutes after midnight: 0 to 1,439.
+        from_minute: optional_number,
+        /// When they end, which may be on the next day.
+        to_minute: optional_number,
+        /// The name of the user's time zone, such as `Europe/Berlin`.
+        time_zone: optional_id,
+    }
+}
+
+request! {
+    /// Reads the user's quiet hours.
+    pub struct QueryQuietHours {
+        /// A log index that the node must apply before it responds.
+        applied: optional_number,
+    }
+}

@@ -125,6 +125,14 @@ macro_rules! operations {
                 { effect: Query, policy: None, filter: None, budget: Handler, since: INITIAL }
             Readers(Readers) = "readers" => ReadersPage
                 { effect: Query, policy: Handler, filter: None, budget: None, since: INITIAL }
+            Browse(Browse) = "browse" => BrowsePage
+                { effect: Query, policy: None, filter: None, budget: Handler, since: INITIAL }
+            Notification(Notification) = "notification" => Notify
+                { effect: Query, policy: None, filter: None, budget: None, since: INITIAL }
+            SetQuietHours(QuietHours) = "set_quiet_hours" => Done
+                { effect: Logged, policy: None, filter: None, budget: Changes, since: CHANNELS }
+            QuietHours(QueryQuietHours) = "quiet_hours" => QuietHours
+                { effect: Query, policy: None, filter: None, budget: None, since: INITIAL }
         }
     };
 }
@@ -330,6 +338,9 @@ responses! {
         ReadersPage.applied,
         Appended,
         PartialText,
+        BrowsePage.applied,
+        Notify,
+        QuietHours,
         SearchPage;
     boxed:
         Connected.applied,

@@ -13,8 +13,20 @@ use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::{MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 #[cfg(feature = "schema")]
 use crate::wire::schema;
+use crate::wire::serialize::text_enum;
 
-request! {
+text_enum! {
+    /// What sets a user apart from ordinary ones.
+    UserKind {
+        /// Reaches only the conversations that an administrator has chosen, and their members.
+        #[default]
+        Guest = "guest",
+        /// A program.
+        Bot = "bot",
+    }
+}
+
+wire_struct! {
     /// A user's public profile. `set_profile` replaces all of it.
     #[derive(Deserialize)]
     pub struct Profile {
@@ -24,6 +36,19 @@ request! {
         picture: optional_text(Picture, MAX_PICTURE_BYTES),
         /// The application's own data.
         data: data,
+        /// Only the node sets it, and it is absent for an ordinary user.
+        kind: optional(UserKind),
+    }
+}
+
+impl FromFields for Profile {
+    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
+        Ok(Self {
+            name: f.optional_text("name", MAX_NAME_BYTES)?,
+            picture: f.optional_text("picture", MAX_PICTURE_BYTES)?,
+            data: f.texts("data", crate::wire::limits::MAX_DATA_BYTES)?,
+            kind: None,
+        })
     }
 }
 

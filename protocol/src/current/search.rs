@@ -29,6 +29,8 @@ wire_struct! {
         limit: described((Option<u32>) as schema::SearchLimit),
         /// A log index that the result must reflect.
         applied: optional_number,
+        /// Whether it also covers the listed conversations that the user may read without being a member.
+        listed: flag,
     }
 }
 
@@ -54,6 +56,7 @@ impl FromFields for Search {
             after: after?.map(Into::into),
             limit: f.optional_u32("limit")?,
             applied: f.optional_u64("applied")?,
+            listed: f.flag("listed")?,
         })
     }
 }

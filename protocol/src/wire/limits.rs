@@ -16,6 +16,8 @@ pub const MAX_PICTURE_BYTES: usize = 1_024;
 pub const MAX_MARK_BYTES: usize = 64;
 /// Longest pagination cursor (`next`), in bytes.
 pub const MAX_PLACE_BYTES: usize = MAX_ID_BYTES + 32;
+/// Longest `next` of a page of listed conversations, in bytes.
+pub const MAX_BROWSE_CURSOR_BYTES: usize = 16 * 1024;
 /// Longest token, in bytes.
 pub const MAX_TOKEN_BYTES: usize = 8 * 1024;
 /// Longest token of a push service.

@@ -39,6 +39,10 @@ reasons! {
     Muted = "muted";
     /// A user who would become a member is banned from the conversation.
     Banned = "banned";
+    /// The conversation is archived.
+    Archived = "archived";
+    /// The user, or one whom the request names, is a guest.
+    Guest = "guest";
     /// The streamed message was stopped.
     ReplyStopped = "reply_stopped";
     /// Another writer has restarted the streamed message.

@@ -42,3 +42,25 @@ pub struct Suspension {
     #[schema(required)]
     pub since_ms: Option<u64>,
 }
+
+pub const GUEST_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}/guest");
+
+/// A guest's access.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct Guest {
+    /// When it ends, in milliseconds since the Unix epoch.
+    pub until_ms: u64,
+    /// The IDs of up to 100 groups or channels to add the guest to.
+    #[serde(default)]
+    pub conversations: Vec<String>,
+}
+
+/// Whether a user is a guest.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct GuestStatus {
+    /// The user.
+    pub user: String,
+    /// When its access ends, in milliseconds since the Unix epoch; none for an ordinary user.
+    #[schema(required)]
+    pub until_ms: Option<u64>,
+}

@@ -267,6 +267,10 @@ pub struct SendRequest {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Mentions)]
     pub mentions: Vec<CompactString>,
+    /// Whether it mentions all members.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(default = false)]
+    pub mention_all: bool,
     /// The application's own data.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(value_type = Data)]

@@ -59,6 +59,9 @@ pub struct UserEntry {
     pub profile: Profile,
     /// Whether it is suspended.
     pub suspended: bool,
+    /// When a guest's access ends, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub guest_until_ms: Option<u64>,
     /// When it was last recorded as connected, in milliseconds since the Unix epoch; none if it never was.
     #[schema(required)]
     pub last_seen_at_ms: Option<u64>,
@@ -98,6 +101,12 @@ pub struct UserStatus {
     /// The name in its profile.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// Absent for an ordinary user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<roost_protocol::UserKind>,
+    /// When a guest's access ends, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub guest_until_ms: Option<u64>,
     /// Whether it is suspended, which an unknown user can be in advance.
     pub suspended: bool,
     /// When it was last recorded as connected, in milliseconds since the Unix epoch.

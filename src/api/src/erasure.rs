@@ -39,4 +39,12 @@ pub struct ErasureStatus {
     pub next_pass_ms: u64,
     /// Whether text may have outlasted the deadline.
     pub overdue: bool,
+    /// The legal holds.
+    #[serde(default)]
+    #[schema(required)]
+    pub holds: u64,
+    /// The deleted messages and earlier versions that they keep from being erased.
+    #[serde(default)]
+    #[schema(required)]
+    pub preserved: u64,
 }

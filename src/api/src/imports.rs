@@ -15,7 +15,10 @@ use roost_protocol::{
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-pub use self::export::{ExportPage, ExportQuery, ExportedFile, ExportedMessage};
+pub use self::export::{
+    ExportPage, ExportQuery, ExportedFile, ExportedMessage, Loss, PageQuery, PreservedMessage,
+    PreservedPage, TakenPart,
+};
 use crate::PathTemplate;
 
 pub const IMPORTS_PATH: &str = "/v1/imports";
@@ -23,6 +26,10 @@ pub const IMPORT_PATH: PathTemplate<1> = PathTemplate::new("/v1/imports/{id}");
 pub const IMPORT_LOOKUP_PATH: &str = "/v1/import-lookup";
 pub const CONVERSATION_EXPORT_PATH: PathTemplate<1> =
     PathTemplate::new("/v1/conversations/{id}/export");
+
+pub const PRESERVED_PATH: PathTemplate<1> = PathTemplate::new("/v1/conversations/{id}/preserved");
+pub const TAKEN_PART_PATH: PathTemplate<1> =
+    PathTemplate::new("/v1/users/{user}/all-conversations");
 
 /// Maximum users, relations and conversations in one request, together.
 pub const MAX_IMPORT_ENTRIES: usize = 100;
@@ -97,6 +104,18 @@ pub struct ImportRestrictions {
     /// The identity provider's account that alone signs in as this user: a hash, as 32 hexadecimal digits.
     #[serde(default, skip_serializing_if = "is_default")]
     pub account: Option<String>,
+    /// Whether it is a guest.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub guest: bool,
+    /// When a guest's access ends.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub guest_until_ms: Option<u64>,
+    /// Whether it is a program.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub bot: bool,
+    /// The note of a legal hold on it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub legal_hold: Option<String>,
 }
 
 /// A user's relation to another.
@@ -203,6 +222,8 @@ pub struct ImportMessage {
     pub system: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub notify: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub mention_all: bool,
     /// When it was last edited.
     #[serde(default, skip_serializing_if = "is_default")]
     pub edited_at_ms: Option<u64>,
@@ -254,6 +275,9 @@ pub struct ImportDescription {
     /// Who may not join it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub banned: Vec<String>,
+    /// The note of a legal hold on it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub legal_hold: Option<String>,
     /// Its label for members who have none of their own.
     #[serde(default, skip_serializing_if = "is_default")]
     pub label: Option<String>,

@@ -194,6 +194,9 @@ pub struct NewInvitations {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schema(default = false)]
     pub dry_run: bool,
+    /// Makes these people guests. They join no other conversation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub guest: Option<crate::access::Guest>,
     /// Whether each invitation comes with a QR code.
     #[serde(default)]
     #[schema(default = false)]
@@ -314,7 +317,7 @@ pub struct PeopleList {
     pub name_columns: Vec<String>,
     /// The people; none if there is a problem.
     pub people: Vec<Invitee>,
-    /// How many rows were left out, since the list marks their accounts as disabled.
+    /// How many rows were left out, since the list marks their accounts as disabled, or as guests.
     pub disabled: usize,
     /// Why it cannot be used like this.
     #[schema(required)]
@@ -407,4 +410,7 @@ pub struct Person {
     /// The profile's picture.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub picture: Option<String>,
+    /// Absent for an ordinary user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<roost_protocol::UserKind>,
 }

@@ -14,6 +14,8 @@ use roost_storage::users::{AccessChange, SignInChange};
 use crate::revocations::Revocations;
 use crate::settings::{decode, metadata_command};
 use crate::{devices, signers};
+use roost_storage::legal_holds::HoldSubject;
+use roost_storage::users::Access;
 
 /// Users, conversations or members that are read at a time.
 const PAGE: usize = 500;
@@ -40,8 +42,10 @@ pub fn ended(store: &Store, later: &Store, undoes_removals: bool) -> Result<Ende
             let mut comparison = Comparison { own, later, ended: &mut ended };
             comparison.revocations()?;
             comparison.restricted_users()?;
+            comparison.legal_holds()?;
             if is_descendant {
                 comparison.logout_key()?;
+                comparison.incoming_webhooks()?;
                 comparison.users()?;
             }
             if is_descendant && !undoes_removals {
@@ -80,6 +84,31 @@ impl Comparison<'_, '_, '_> {
         Ok(())
     }
 
+    fn incoming_webhooks(&mut self) -> Result<(), Fault> {
+        for (id, _) in self.own.incoming_webhooks(None, usize::MAX)? {
+            let about = MetadataKey::IncomingWebhook(id);
+            if self.later.metadata(&about)?.is_none() {
+                self.ended.commands.push(Command::SetMetadata { about, value: None });
+            }
+        }
+        Ok(())
+    }
+
+    /// Places the later holds, and lifts none.
+    fn legal_holds(&mut self) -> Result<(), Fault> {
+        let own = self.own.legal_holds()?;
+        for (subject, hold) in self.later.legal_holds()? {
+            let exists = match &subject {
+                HoldSubject::Conversation(id) => self.own.conversation(id)?.is_some(),
+                HoldSubject::User(_) => true,
+            };
+            if exists && !own.contains_key(&subject) {
+                self.ended.commands.push(Command::SetLegalHold { subject, note: Some(hold.note) });
+            }
+        }
+        Ok(())
+    }
+
     fn restricted_users(&mut self) -> Result<(), Fault> {
         let (mut after, mut done) = (Vec::new(), std::collections::BTreeSet::new());
         loop {
@@ -99,7 +128,7 @@ impl Comparison<'_, '_, '_> {
         self.ended.commands.push(Command::ChangeAccess { user: user.clone(), change, by_admin });
     }
 
-    /// Repeats a name's sign-outs and its suspension.
+    /// Repeats a name's sign-outs, its suspension, and that it is a guest.
     fn access(&mut self, user: &UserId) -> Result<(), Fault> {
         let (own, later) = (self.own.access(user)?, self.later.access(user)?);
         let of_admin = self.later.admin_access(user)?;
@@ -122,6 +151,11 @@ impl Comparison<'_, '_, '_> {
                 let by_admin = of_admin.is_none_or(|it| it.devices_revoked_to_ms >= Some(at_ms));
                 self.change(user, AccessChange::SignOut { device: Some(device), at_ms }, by_admin);
             }
+        }
+        // A guest's token outlasts the restore, and must not open more than it did.
+        let ends_ms = |it: Access| it.ends_ms().unwrap_or(u64::MAX);
+        if later.is_guest() && (own.kind.is_none() || ends_ms(later) < ends_ms(own)) {
+            self.ended.commands.push(Command::SetKind { user: user.clone(), kind: later.kind });
         }
         if later.suspended_at_ms.is_some() && own.suspended_at_ms.is_none() {
             self.change(user, AccessChange::Suspend(true), by_admin);

@@ -19,14 +19,13 @@ use roost_storage::Fault;
 use roost_storage::conversations::{Listing, Prefix};
 use roost_storage::limits::MAX_KEY_BYTES;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{MetadataKey, View};
+use roost_storage::store::View;
 
 use crate::conversations::{conversation_kind_out, terms_out};
 use crate::convert::user_id;
 use crate::errors::{bad_request, error, field};
 use crate::limits::{check_count, check_text};
-use crate::people::Search;
-use crate::profiles::stored::decode_profile;
+use crate::names::Search;
 use crate::reads::page_limit;
 use crate::{Backend, Service, presence};
 
@@ -71,7 +70,8 @@ impl Service {
             let search = Search::new(&text, after.as_deref(), limit)?;
             let (applied, hub) = (self.ready_to_list(local, false).await?, Arc::clone(&self.hub));
             let found = self.reads.view(move |view| {
-                let (ids, next) = search.among_all((&hub.people, view), text.trim())?;
+                let (ids, next) =
+                    crate::people::among_all(search, (&hub.people, view), text.trim())?;
                 user_entries(view, ids, next, applied)
             });
             return found.await;
@@ -192,17 +192,18 @@ fn user_entries(
 
 /// A user as the lists show it.
 pub fn user_entry(view: &View<'_>, user: UserId) -> Result<UserEntry, Fault> {
-    let profile = view.metadata(&MetadataKey::User(user.clone()))?;
+    let access = view.access(&user)?;
     Ok(UserEntry {
-        profile: profile.and_then(|record| decode_profile(&record)).unwrap_or_default(),
-        suspended: view.access(&user)?.suspended_at_ms.is_some(),
+        profile: crate::profiles::shown(view, &user)?.unwrap_or_default(),
+        suspended: access.suspended_at_ms.is_some(),
+        guest_until_ms: access.ends_ms(),
         last_seen_at_ms: view.last_seen_ms(&user)?,
         id: user.into(),
     })
 }
 
 /// `None` for one that was deleted a moment ago.
-fn conversation_entry(
+pub(crate) fn conversation_entry(
     view: &View<'_>,
     id: ConversationId,
 ) -> Result<Option<ConversationEntry>, Fault> {

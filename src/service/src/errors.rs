@@ -82,6 +82,8 @@ fn rejected(rejection: &Rejection) -> ErrorBody {
         Cause::Stopped => Reason::ReplyStopped,
         Cause::Muted => Reason::Muted,
         Cause::Banned => Reason::Banned,
+        Cause::Archived => Reason::Archived,
+        Cause::Guest => Reason::Guest,
         Cause::OverQuota => Reason::OverQuota,
     });
     ErrorBody { reason, ..error(code, rejection.to_string()) }

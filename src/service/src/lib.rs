@@ -57,6 +57,7 @@ pub mod files;
 mod retention;
 pub mod users;
 pub mod directory;
+mod names;
 pub mod people;
 mod imports;
 pub mod webhooks;

@@ -17,12 +17,14 @@ const FAMILY_NAMES: &str =
     "lastname surname familyname last sn 姓 nachname familienname nomdefamille apellido apellidos";
 
 /// The headings of flags and states, each with the values that mark a disabled account.
-const DISABLED: [(&str, &str); 3] = [
+/// A directory's guests count too, since a list would make them members.
+const DISABLED: [(&str, &str); 4] = [
+    ("usertype", "guest"),
     ("accountenabled enabled active", "false no 0"),
     ("blockcredential disabled suspended deleted", "true yes 1"),
     (
         "status accountstatus userstatus",
-        "suspended deactivated deprovisioned disabled inactive archived terminated",
+        "suspended deactivated deprovisioned disabled inactive archived terminated bot",
     ),
 ];
 
@@ -83,6 +85,11 @@ impl Headings {
             _ => [given.or(name), middle, family],
         };
         parts.into_iter().flatten().collect()
+    }
+
+    /// The column of the family names, if there are given names too.
+    pub(super) fn family_name(&self, has_values: &dyn Fn(usize) -> bool) -> Option<usize> {
+        self.find(GIVEN_NAMES, has_values).and(self.find(FAMILY_NAMES, has_values))
     }
 
     /// Tests whether a row is of a disabled account.

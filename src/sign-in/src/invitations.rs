@@ -45,7 +45,7 @@ struct Checked {
     owner: Option<String>,
 }
 
-async fn check(service: &SignIn, invitee: Invitee) -> Result<Checked, ErrorBody> {
+async fn check(service: &SignIn, invitee: Invitee, as_guest: bool) -> Result<Checked, ErrorBody> {
     let user = field("user", user_id(&invitee.user))?;
     check_text("name", invitee.name.as_deref(), MAX_NAME_BYTES)?;
     let standing = newcomer::standing(service, &user).await?;
@@ -53,7 +53,12 @@ async fn check(service: &SignIn, invitee: Invitee) -> Result<Checked, ErrorBody>
     if let Some(problem) = standing.obstacle {
         return Err(bad_request(format!("nobody can be invited as \"{shown}\", {problem}")));
     }
-    if standing.is_suspended {
+    if !as_guest && standing.access.ends_ms().is_some_and(|ms| ms <= service.unix_ms()) {
+        return Err(bad_request(format!(
+            "the access of the guest \"{shown}\" has ended; see `roost user guest`"
+        )));
+    }
+    if standing.access.suspended_at_ms.is_some() {
         return Err(bad_request(format!(
             "the user \"{shown}\" is suspended; see `roost user unsuspend`"
         )));
@@ -72,18 +77,24 @@ async fn check(service: &SignIn, invitee: Invitee) -> Result<Checked, ErrorBody>
     }
     let present_name = standing.profile.name.map_or_else(|| user.to_string(), String::from);
     let name = invitee.name.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());
+    // A list that has an imported person's ID and name means that person.
+    let is_imported = standing.is_imported && name.as_ref() == Some(&present_name) && !as_guest;
     let name = name.unwrap_or_else(|| present_name.clone());
-    let is_repeat = standing.record.unused_name == Some(hash_text(&name))
+    let is_repeat = (is_imported || standing.record.unused_name == Some(hash_text(&name)))
         && !standing.has_signed_in
         && standing.binding.is_none();
     Ok(Checked { user, name, owner: (!is_new && !is_repeat).then_some(present_name) })
 }
 
 /// Checks all people of a request.
-async fn check_all(service: &SignIn, people: Vec<Invitee>) -> Result<Vec<Checked>, ErrorBody> {
+async fn check_all(
+    service: &SignIn,
+    people: Vec<Invitee>,
+    as_guests: bool,
+) -> Result<Vec<Checked>, ErrorBody> {
     let (mut checked, mut spellings) = (Vec::<Checked>::new(), BTreeMap::<_, Vec<usize>>::new());
     for invitee in people {
-        let person = check(service, invitee).await?;
+        let person = check(service, invitee, as_guests).await?;
         let earlier = spellings.entry(person.user.as_str().to_lowercase()).or_default();
         for other in earlier.iter().map(|index| &checked[*index]) {
             let (first, second) = (excerpt(other.user.as_str()), excerpt(person.user.as_str()));
@@ -206,7 +217,9 @@ impl SignIn {
             return Err(error(ErrorCode::TooLarge, message));
         }
         let (now_ms, url) = self.begin_invitation(by, default_url).await?;
-        let checked = check_all(self, people).await?;
+        let guest = request.guest.as_ref();
+        guest.map(|it| self.check_guest(it)).transpose()?;
+        let checked = check_all(self, people, guest.is_some()).await?;
         // With one person, the request itself names the user.
         let confirms_all = request.existing && checked.len() == 1;
         let confirmed = BTreeSet::from_iter(request.confirmed);
@@ -226,6 +239,10 @@ impl SignIn {
         }
         let (open, url) = (&open(by, now_ms, INVITATION_MS), url.as_str());
         let invite = |Checked { user, name, owner }| async move {
+            // First, so that no link ever signs a guest in as a member.
+            if let Some(guest) = guest {
+                self.admit_guest(&user, guest).await?;
+            }
             let unused_name = owner.is_none().then(|| hash_text(&name));
             let prepare =
                 |it: &mut Record| (it.unused_name, it.is_released) = (unused_name.clone(), false);

@@ -53,13 +53,13 @@ fn problem(code: ListFault, why: &str) -> ListProblem {
     ListProblem { code, line: None, message: abridge(format!("the list {why}")) }
 }
 
-/// The rows that are not empty.
+/// The rows that are neither empty nor the fence of a block that was copied from Markdown.
 fn rows(text: &str, separator: u8) -> impl Iterator<Item = StringRecord> {
     let mut reader = csv::ReaderBuilder::new();
     reader.delimiter(separator).has_headers(false).flexible(true).trim(csv::Trim::All);
     // With text and rows of any length, nothing can fail.
     let rows = reader.from_reader(text.as_bytes()).into_records().flatten();
-    rows.filter(|row| row.iter().any(|cell| !cell.is_empty()))
+    rows.filter(|row| row.iter().any(|cell| !cell.is_empty() && !cell.starts_with("```")))
 }
 
 /// The separator, and the index and cells of the row of headings: the first with a column of IDs, or else the widest.
@@ -108,7 +108,23 @@ fn parse(bytes: &[u8], file: &ListFile, list: &mut PeopleList) -> Result<(), Lis
     };
     let names = match &file.name_columns {
         Some(columns) => columns.iter().map(chosen).collect::<Result<_, _>>()?,
-        None => headings.name(&has_values),
+        None => {
+            // Active Directory's `Name` may be the login name.
+            let lacks_family = |whole: usize, family: usize| {
+                let lacks = |row: &StringRecord| {
+                    !row.get(whole)
+                        .unwrap_or_default()
+                        .contains(row.get(family).unwrap_or_default())
+                };
+                2 * body().filter(lacks).count() > body().count()
+            };
+            match (&headings.name(&has_values)[..], headings.family_name(&has_values)) {
+                (&[whole], Some(family)) if lacks_family(whole, family) => {
+                    headings.name(&|it| it != whole && has_values(it))
+                }
+                (columns, _) => columns.to_vec(),
+            }
+        }
     };
     list.name_columns = names.iter().map(|column| headings.all[*column].clone()).collect();
     let id = file.id_column.as_ref().map(chosen).transpose()?.or_else(|| headings.id(&has_values));
@@ -202,6 +218,7 @@ mod tests {
             "sep=;\rName;User ID;Phone\r\"Ann Lée\";ann;1\r;007",
             "\n\"id\", \"name\",,\n ann , Ann Lée ,,\n\n007\n",
             "E-mail,Username,First name,Last name\na@b,ann,Ann,Lée\nc@d,007,,",
+            "```csv\nid,name\nann,Ann Lée\n007,\n```\n",
             "User;;\nCrew, by cabin;;\n;;\nID;Name;Cabin\nann;Ann Lée;3\n007;;4",
         ] {
             assert_eq!(people(saved.as_bytes()), expected, "{saved:?}");
@@ -214,6 +231,8 @@ mod tests {
             "ID,Name,Surname\nann,Ann,Lee",
             "ID,Name,Surname\nann,Ann Lee,Lee",
             "ID,First,Last\nann,Ann,Lee",
+            "GivenName,Surname,Name,SamAccountName\nAnn,Lee,ann,ann",
+            "username,fullname,status\nann,Ann Lee,Member\nci,CI,Bot",
             "Benutzername;Name;Vorname\nann;Lee;Ann",
             "Employee ID,Employee Name\nann,Ann Lee",
             "工号,姓名\nann,Ann Lee",
@@ -221,6 +240,7 @@ mod tests {
             "First Name [Required],Last Name [Required],Email Address [Required],Status [READ ONLY],Employee ID\n\
              Ann,Lee,ann,Active,\nBo,Ek,bo,Suspended,",
             "userPrincipalName,displayName,surname,mail,givenName,id,accountEnabled\nann,Ann Lee,Lee,,Ann,1f0c,True\nbo,Bo,,,,2e1d,False",
+            "userPrincipalName,displayName,userType\nann,Ann Lee,Member\nbo#EXT#,Bo,Guest",
             "version:v1.0\nName [displayName] Required,User name [userPrincipalName] Required\nAnn Lee,ann",
             "Block credential,Display name,User principal name\nFalse,Ann Lee,ann\nTrue,Bo,bo",
             "#TYPE ADUser\r\n\"Enabled\",\"GivenName\",\"Name\",\"SamAccountName\",\"Surname\",\"UserPrincipalName\"\r\n\

@@ -39,9 +39,15 @@ fn status(view: &View<'_>, id: String, now_ms: u64) -> Result<UserStatus, Fault>
         let (some, more) = view.conversations(&user, None, MAX_CONVERSATIONS, now_ms)?;
         Ok::<_, Fault>(more || some.iter().any(|it| it.read > 0))
     };
+    // A command such as `roost group list --as` connects in a name that may be mistyped.
+    let devices = view.devices(&user)?;
+    let is_only_tried = !devices.is_empty()
+        && devices.iter().all(|(id, _)| id.is_passive())
+        && entry.profile.name.is_none()
+        && view.conversations(&user, None, 1, now_ms)?.0.is_empty();
     let state = if view.deleted_to_ms(&user)? == Some(u64::MAX) {
         UserState::Deleted
-    } else if !view.has_user(&user)? {
+    } else if is_only_tried && record.invitations.is_empty() || !view.has_user(&user)? {
         UserState::Unknown
     } else if entry.last_seen_at_ms.is_none()
         && record.invitations.iter().any(|it| is_open(it, now_ms))
@@ -57,6 +63,8 @@ fn status(view: &View<'_>, id: String, now_ms: u64) -> Result<UserStatus, Fault>
         id,
         state,
         name,
+        kind: entry.profile.kind,
+        guest_until_ms: entry.guest_until_ms,
         suspended: entry.suspended,
         last_seen_at_ms,
         similar: Vec::new(),

@@ -3,8 +3,8 @@
 use roost_config::auth::COMMAND_LINE;
 use roost_protocol::limits::MAX_NAME_BYTES;
 use roost_protocol::{
-    AddMembers, ConversationKind, CreateConversation, ErrorBody, ErrorCode, Profile, Terms, Who,
-    build,
+    AddMembers, ConversationKind, CreateConversation, ErrorBody, ErrorCode, Profile, Switch, Terms,
+    Who, build,
 };
 use roost_storage::model::UserId;
 use roost_storage::store::MetadataKey;
@@ -16,6 +16,7 @@ use crate::needs::convert::user_id;
 use crate::needs::errors::error;
 use crate::needs::profiles::stored::decode_profile;
 use crate::needs::requests::backend::unique_key;
+use roost_storage::users::{Access, UserKind};
 
 /// A user with more conversations than this counts as in use, without reading them all.
 const MAX_CONVERSATIONS: usize = 100;
@@ -36,7 +37,7 @@ pub(super) struct Standing {
     pub(super) has_account: bool,
     pub(super) is_imported: bool,
     pub(super) has_conversations: bool,
-    pub(super) is_suspended: bool,
+    pub(super) access: Access,
     pub(super) profile: Profile,
     pub(super) record: Record,
 }
@@ -47,9 +48,10 @@ pub(super) async fn standing(service: &SignIn, user: &UserId) -> Result<Standing
     let is_bot = hooks.iter().any(|(_, hook)| hook.settings.user.as_ref() == Some(user));
     let (id, now_ms) = (user.clone(), service.unix_ms());
     let read = service.reads.view(move |view| {
+        let access = view.access(&id)?;
         let obstacle = if view.deleted_to_ms(&id)? == Some(u64::MAX) {
             Some("which was deleted; `roost user restore` allows it again")
-        } else if is_bot {
+        } else if is_bot || access.kind == Some(UserKind::Bot) {
             Some("which is a bot")
         } else if id.as_str().starts_with(COMMAND_LINE) || demo_users::name(&id).is_some() {
             Some("which Roost uses itself")
@@ -78,7 +80,7 @@ pub(super) async fn standing(service: &SignIn, user: &UserId) -> Result<Standing
             has_account: crate::needs::users::providers::has_account(view, &id)?,
             is_imported: view.has_imported_profile(&id)?.is_some(),
             has_conversations: !conversations.is_empty(),
-            is_suspended: view.access(&id)?.suspended_at_ms.is_some(),
+            access,
             profile: profile.and_then(|it| decode_profile(&it)).unwrap_or_default(),
             record,
         })
@@ -112,7 +114,7 @@ pub(super) async fn set_name(service: &SignIn, user: &UserId, name: &str) -> Res
     Ok(())
 }
 
-/// Adds a user to the groups with these keys, except those that the user has left. The next sign-in repeats what fails.
+/// Adds a user to the groups with these keys, except a guest, and those that the user has left. The next sign-in repeats what fails.
 pub(super) async fn join_groups(service: &SignIn, user: &UserId, keys: &[String]) {
     for key in keys {
         if let Err(why) = join(service, user, key).await {
@@ -129,18 +131,20 @@ pub(super) async fn join_groups(service: &SignIn, user: &UserId, keys: &[String]
 async fn join(service: &SignIn, user: &UserId, key: &str) -> Result<(), ErrorBody> {
     let (member, name) = (user.clone(), key.to_owned());
     let read = service.reads.view(move |view| {
-        let Some(id) = view.keyed(&name)? else { return Ok(None) };
-        let is_known = view.role_of(&member, &id)?.is_some()
-            || view.has_left(&id, &member)?
-            || view.banned(&id)?.contains(&member);
-        Ok(Some((id, is_known)))
+        let (id, mut stays_out) = (view.keyed(&name)?, view.access(&member)?.is_guest());
+        if let Some(id) = &id {
+            stays_out |= view.role_of(&member, id)?.is_some()
+                || view.has_left(id, &member)?
+                || view.banned(id)?.contains(&member);
+        }
+        Ok((id, stays_out))
     });
     let members = vec![user.as_str().into()];
     let conversation = match read.await? {
-        Some((_, true)) => return Ok(()),
-        Some((id, false)) => id.into(),
+        (_, true) => return Ok(()),
+        (Some(id), _) => id.into(),
         // The first to sign in must not own everybody's group.
-        None => {
+        (None, _) => {
             let creation = build!(CreateConversation {
                 kind: ConversationKind::Group,
                 members: members.clone(),
@@ -150,7 +154,9 @@ async fn join(service: &SignIn, user: &UserId, key: &str) -> Result<(), ErrorBod
                     managed: Some(true),
                     add: Some(Who::Admins),
                     change: Some(Who::Admins)
-                }),
+                })
+                .with(Switch::Notices)
+                .with(Switch::QuietThreads),
                 client_id: unique_key()
             });
             service.as_user(user.clone(), creation).await?.conversation

@@ -78,7 +78,7 @@ pub(crate) fn cell(text: Option<&str>) -> String {
 
 /// List users
 ///
-/// Prints each user's ID, whether they are suspended, when they were last seen, and their name.
+/// Prints each user's ID, state (active, guest, ended, bot or suspended), when they were last seen, and their name.
 #[derive(Debug, Args)]
 pub(crate) struct Users {
     /// Only users whose ID begins with this
@@ -95,7 +95,14 @@ impl Users {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let filters = [("prefix", &self.prefix), ("search", &self.name)];
         let row = |user: UserEntry| {
-            let state = if user.suspended { "suspended" } else { "active" };
+            let state = match user.profile.kind {
+                _ if user.suspended => "suspended",
+                _ if user.guest_until_ms.is_some_and(|ms| ms <= roost_cluster::host::unix_ms()) => {
+                    "ended"
+                }
+                Some(kind) => kind.as_str(),
+                None => "active",
+            };
             let seen = user.last_seen_at_ms.map_or_else(|| "never".to_owned(), time);
             [cell(Some(&user.id)), state.to_owned(), seen, cell(user.profile.name.as_deref())]
         };

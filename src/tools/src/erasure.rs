@@ -18,7 +18,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const POLLS_PER_MESSAGE: u32 = 60;
 /// `--wait` gives up on a node after so many polls without disk space, in which it has tried twice.
 const POLLS_WITHOUT_SPACE: u32 = 70;
-const DAY_MS: u64 = 86_400_000;
 
 /// Erase deleted text from the nodes' files, or show how far that is
 ///
@@ -132,11 +131,7 @@ impl Nodes {
 }
 
 fn print_deadline(status: &ErasureStatus) {
-    // `humantime` would print months.
-    match status.deadline_ms {
-        ms if ms % DAY_MS == 0 => say!("deadline: {}d", ms / DAY_MS),
-        ms => say!("deadline: {}", humantime::format_duration(Duration::from_millis(ms))),
-    }
+    say!("deadline: {}", crate::output::period(status.deadline_ms));
 }
 
 fn print_statuses(all: &[ErasureStatus]) {
@@ -145,6 +140,13 @@ fn print_statuses(all: &[ErasureStatus]) {
         [it.node.to_string(), it.erased_before_ms.map_or("-".to_owned(), time), state(it)]
     };
     print_table(["node", "erased up to", "state"], all.iter().map(row));
+    if let Some(it) = all.first().filter(|it| it.holds > 0 || it.preserved > 0) {
+        say!(
+            "{} legal holds keep {} deleted messages and earlier versions, with their files; `roost hold list` names the holds",
+            it.holds,
+            crate::output::number(it.preserved)
+        );
+    }
 }
 
 fn state(status: &ErasureStatus) -> String {

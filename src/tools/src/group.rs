@@ -2,6 +2,7 @@
 //!
 //! User actions run as that user. Membership changes run as an administrator, who need not be a member.
 
+mod browse;
 mod members;
 mod permissions;
 
@@ -16,7 +17,7 @@ use roost_api::queues::{RETENTION_DRY_RUN_PATH, RetentionForecast};
 use roost_client::protocol::limits::MAX_PAGE;
 use roost_client::protocol::{
     CompactString, ConversationKind, Conversations, CreateConversation, Created, Joining, Readers,
-    ReadersPage, Retention, Terms, build,
+    ReadersPage, Retention, Switch, Terms, build,
 };
 use roost_client::{Calls as _, Client, ClientError, Requests as _};
 use roost_storage::model::{ConversationId, UserId};
@@ -37,11 +38,15 @@ Examples:
   roost group create --as shop --key order-17 ann          the same group each time
   roost group find --key order-
   roost group create --as news --kind channel --open
+  roost group create --as alice --name Cycling --listed
+  roost group browse --as bob cyc
   roost group join c-0-2 --as bob
   roost group members g-0-1
   roost group readers g-0-1 9 --as bob                     who has read message 9
   roost group add g-0-1 dave erin                          with --new, also if they do not exist yet
   roost group remove g-0-1 carol
+  roost group role g-0-1 dave admin
+  roost group archive g-0-1
   roost group keep g-0-1 30d                               or forever, or until-delivered
   roost group set g-0-1 --managed recall=backend --slow 30s --label support")]
 pub struct Group {
@@ -53,6 +58,7 @@ pub struct Group {
 enum GroupCommand {
     List(List),
     Find(directory::Conversations),
+    Browse(browse::Browse),
     Create(Create),
     Join(Join),
     Members(members::Show),
@@ -60,8 +66,13 @@ enum GroupCommand {
     Add(members::Add),
     /// Remove members from a group or a channel
     Remove(members::Change),
+    Role(members::SetRole),
     Keep(Keep),
     Set(permissions::Set),
+    /// Archive a group or a channel: it stays readable, and nobody writes or joins
+    Archive(permissions::Archive),
+    /// Let an archived group or channel be used again
+    Unarchive(permissions::Archive),
 }
 
 /// List a user's conversations
@@ -99,6 +110,9 @@ struct Create {
     /// Let any user join by themselves
     #[arg(long)]
     open: bool,
+    /// Make it an open channel of the chat page: listed, readable before joining, with notices and quiet threads
+    #[arg(long, requires = "name")]
+    listed: bool,
     /// Print the response as one line of JSON
     #[arg(long)]
     json: bool,
@@ -149,24 +163,13 @@ struct Keep {
     conversation: ConversationId,
     /// A duration such as 30d, `forever`, or `until-delivered` (until all devices of all members have a message, at
     /// most 30 days)
-    #[arg(value_parser = parse_retention)]
+    #[arg(value_parser = crate::retention::parse)]
     time: Retention,
     /// Count the messages that this would delete now, and change nothing
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
     target: Target,
-}
-
-fn parse_retention(text: &str) -> Result<Retention, String> {
-    match text.trim().to_lowercase().replace('_', "-").as_str() {
-        "forever" => Ok(Retention::Forever),
-        "until-delivered" => Ok(Retention::UntilDelivered),
-        _ => match roost_config::duration::millis(text) {
-            Ok(ttl_ms) => Ok(Retention::Ttl { ttl_ms }),
-            Err(why) => Err(format!("{why}; or use forever or until-delivered")),
-        },
-    }
 }
 
 impl Group {
@@ -183,6 +186,10 @@ impl Group {
             GroupCommand::Remove(change) => change.remove().await,
             GroupCommand::Set(set) => set.run().await,
             GroupCommand::Keep(keep) => keep.run().await,
+            GroupCommand::Browse(browse) => browse.run().await,
+            GroupCommand::Role(role) => role.run().await,
+            GroupCommand::Archive(archive) => archive.run(true).await,
+            GroupCommand::Unarchive(archive) => archive.run(false).await,
         };
         match named {
             Some((id, target)) => suggest_conversations(&target, &id, outcome).await,
@@ -195,7 +202,9 @@ impl GroupCommand {
     /// The conversation that it names, and its cluster.
     fn conversation(&self) -> Option<(ConversationId, Target)> {
         let (id, target) = match self {
-            Self::List(_) | Self::Create(_) | Self::Find(_) => return None,
+            Self::List(_) | Self::Create(_) | Self::Find(_) | Self::Browse(_) => return None,
+            Self::Role(it) => (&it.conversation, &it.target),
+            Self::Archive(it) | Self::Unarchive(it) => (&it.conversation, &it.target),
             Self::Join(it) => (&it.conversation, &it.actor.target),
             Self::Readers(it) => (&it.conversation, &it.actor.target),
             Self::Members(it) => (&it.conversation, &it.target),
@@ -241,6 +250,11 @@ impl List {
 impl Create {
     async fn run(self) -> anyhow::Result<()> {
         let ttl_ms = self.ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX));
+        let mut terms =
+            build!(Terms { join: (self.open || self.listed).then_some(Joining::Anyone) });
+        for switch in [Switch::Listed, Switch::Notices, Switch::QuietThreads] {
+            terms.set_switch(switch, self.listed.then_some(true));
+        }
         let request = build!(CreateConversation {
             kind: match self.kind {
                 Kind::Group => ConversationKind::Group,
@@ -250,7 +264,7 @@ impl Create {
             name: self.name.map(CompactString::from),
             retention: ttl_ms.map(|ttl_ms| Retention::Ttl { ttl_ms }),
             client_id: CompactString::new(format!("cli-{:032x}", rand::random::<u128>())),
-            terms: build!(Terms { join: self.open.then_some(Joining::Anyone) })
+            terms
         });
         let made = match self.key {
             Some(key) => create_keyed(&self.actor, request, key).await?,

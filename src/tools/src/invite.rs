@@ -36,6 +36,7 @@ Examples:
   roost user invite --csv crew.csv --id-column Badge --name-column First --name-column Last
   roost user invite ann --existing             after she has lost her phone
   roost user invite --csv crew.csv --confirm ann --confirm ben
+  roost user invite sam --name \"Sam Roy\" --guest g-0-1 --until 2027-06-30
   roost user invite ann --cancel")]
 pub(crate) struct Invite {
     /// The user ID
@@ -59,8 +60,14 @@ pub(crate) struct Invite {
     /// The same for one user of a list; may be repeated
     #[arg(long, value_name = "ID")]
     confirm: Vec<UserId>,
+    /// Invite as a guest, who reaches only this conversation and its members; may be repeated
+    #[arg(long, value_name = "CONVERSATION", requires = "until")]
+    guest: Vec<String>,
+    /// The last day of a guest's access, in UTC; or a time, or a duration such as 30d
+    #[arg(long, value_name = "DATE", requires = "guest", value_parser = crate::moment::deadline)]
+    until: Option<u64>,
     /// End the user's open invitations instead
-    #[arg(long, conflicts_with_all = ["name", "csv", "existing", "confirm", "json"])]
+    #[arg(long, conflicts_with_all = ["guest", "name", "csv", "existing", "confirm", "json"])]
     cancel: bool,
     /// Print JSON, with each QR code as an SVG image
     #[arg(long)]
@@ -93,6 +100,9 @@ impl Invite {
             people,
             existing: self.existing,
             confirmed: self.confirm.iter().map(UserId::to_string).collect(),
+            guest: self
+                .until
+                .map(|until_ms| roost_api::access::Guest { until_ms, conversations: self.guest }),
             qr: self.json,
             ..Default::default()
         };
@@ -133,7 +143,7 @@ impl Invite {
             return Err(Failure::new(Cause::Refused, problem.message).into());
         }
         if list.disabled > 0 {
-            note!("note: {} disabled accounts are left out", list.disabled);
+            note!("note: {} disabled accounts and guests are left out", list.disabled);
         }
         let nameless = list.people.iter().filter(|it| it.name.is_none()).count();
         if nameless > 0 {
@@ -194,7 +204,7 @@ fn print_link(invitation: &Invitation) -> anyhow::Result<()> {
 }
 
 /// Marks as text what a spreadsheet would take for a formula, by whichever separator it splits the line.
-fn cell(text: &str) -> String {
+pub(crate) fn cell(text: &str) -> String {
     let (mut cell, mut may_begin_cell) = (String::new(), true);
     for character in text.chars() {
         if may_begin_cell && "=+-@＝＋－＠".contains(character) {

@@ -47,7 +47,12 @@ impl Named {
     }
 
     pub(crate) fn label(&self) -> String {
-        label(&self.0.id, self.0.name.as_deref())
+        label(&self.0.id, self.0.name.as_deref()) + &self.mark()
+    }
+
+    /// What follows the name of a guest or a bot.
+    pub(crate) fn mark(&self) -> String {
+        self.0.kind.map(|kind| format!(" [{}]", kind.as_str())).unwrap_or_default()
     }
 
     pub(crate) fn is_unknown(&self) -> bool {

@@ -183,6 +183,16 @@ pub fn time(at_ms: u64) -> String {
     humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(at_ms)).to_string()
 }
 
+/// A duration as a command line takes it.
+pub(crate) fn period(ms: u64) -> String {
+    const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+    // `humantime` would print months.
+    match ms % DAY_MS {
+        0 => format!("{}d", ms / DAY_MS),
+        _ => humantime::format_duration(std::time::Duration::from_millis(ms)).to_string(),
+    }
+}
+
 /// A number with thousands separators, for sentences: `221,597`. Tables have plain ones.
 pub fn number(value: u64) -> String {
     let digits = value.to_string();

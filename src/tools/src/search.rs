@@ -1,9 +1,9 @@
 //! `roost search`: finding messages, and operating the nodes' search indexes.
 
 use std::io::{self, IsTerminal as _};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use clap::{Args, Subcommand};
 use reqwest::Method;
 use roost_api::search::{
@@ -14,14 +14,13 @@ use roost_client::Calls as _;
 use roost_client::protocol;
 use roost_client::protocol::limits::{DEFAULT_SEARCH_HITS, MAX_SEARCH_HITS};
 use roost_client::protocol::{CompactString, SearchHit, SearchPage};
-use roost_cluster::host::unix_ms;
-use roost_config::duration;
 use roost_storage::model::{ConversationId, UserId};
 use tokio::time::sleep;
 
 use super::api::Api;
 use super::connect::as_user;
 use super::exit::{Cause, Failure};
+use super::moment::{since, until};
 use super::output::{json_line, name, note, print_table, say, styled_line, text, time};
 use super::target::{Actor, Link, Target, dashed};
 
@@ -237,26 +236,6 @@ fn highlighted(whole: &str, ranges: &[(u32, u32)], (open, close): (&str, &str)) 
     shown + &text(&whole[done..])
 }
 
-fn since(input: &str) -> anyhow::Result<u64> {
-    parse_time(input, "00:00:00")
-}
-
-fn until(input: &str) -> anyhow::Result<u64> {
-    parse_time(input, "23:59:59.999")
-}
-
-/// A time in milliseconds since the Unix epoch. A date alone stands for this time of its day.
-fn parse_time(input: &str, time_of_day: &str) -> anyhow::Result<u64> {
-    let input = input.trim();
-    let forms = [input.to_owned(), format!("{input}:00"), format!("{input}T{time_of_day}")];
-    match forms.iter().find_map(|form| humantime::parse_rfc3339_weak(form).ok()) {
-        Some(moment) => Ok(moment.duration_since(UNIX_EPOCH)?.as_millis() as u64),
-        None => duration::millis(input)
-            .map(|ago_ms| unix_ms().saturating_sub(ago_ms))
-            .context("write a date such as 2026-03-01, a time such as 2026-03-01T12:00:00Z, or a duration such as 7d"),
-    }
-}
-
 /// Turns search on or off for a cluster.
 async fn set(api: &Api, enabled: bool) -> anyhow::Result<()> {
     let request = SearchSettings { enabled };
@@ -353,19 +332,5 @@ mod tests {
             "北京",
             "ranges that split a character"
         );
-    }
-
-    #[test]
-    fn a_time_is_a_date_a_moment_or_a_duration() {
-        assert_eq!(
-            (since("1970-01-02").unwrap(), until("1970-01-01").unwrap()),
-            (86_400_000, 86_399_999)
-        );
-        assert_eq!(
-            (until("1970-01-01 00:01").unwrap(), since("1970-01-01T00:00:02Z").unwrap()),
-            (60_000, 2_000)
-        );
-        assert!(unix_ms().abs_diff(since("2h").unwrap() + 7_200_000) < 60_000);
-        assert!(since("yesterday").is_err());
     }
 }

@@ -53,6 +53,7 @@ enum UserCommand {
     Invite(invite::Invite),
     /// List the open invitations
     Invitations(directory::Listing),
+    Guest(crate::guest::SetGuest),
     List(directory::Users),
     Devices(ListDevices),
     Presence(directory::Presence),
@@ -159,6 +160,7 @@ impl User {
         match self.command {
             UserCommand::Invite(invite) => invite.run().await,
             UserCommand::Invitations(listing) => invite::list(&listing).await,
+            UserCommand::Guest(guest) => guest.run().await,
             UserCommand::Devices(devices) => devices.run().await,
             UserCommand::List(list) => list.run().await,
             UserCommand::Presence(presence) => presence.run().await,

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::output::{name, pretty_json, say, text};
 use super::target::{Inquiry, Target};
 
-/// Manage webhooks, which deliver events to your backend
+/// Manage webhooks, which deliver events to your backend or post to a conversation
 ///
 /// Requests are signed according to the Standard Webhooks specification, arrive in order, and are retried until
 /// they are accepted. Any node accepts these commands.
@@ -27,7 +27,8 @@ Examples:
   roost webhook set push http://10.0.0.9:8080/push --kinds message,recall
   roost webhook set helpdesk http://127.0.0.1:5000/bot --user helpdesk
   roost webhook status
-  roost webhook replay shop")]
+  roost webhook replay shop
+  roost webhook incoming create g-0-1 --name Monitoring")]
 pub struct Webhook {
     #[command(subcommand)]
     action: Action,
@@ -76,6 +77,9 @@ enum Action {
         #[command(flatten)]
         target: Target,
     },
+    /// Manage secret URLs that post to a conversation, and take what programs send to Slack's
+    #[command(subcommand)]
+    Incoming(crate::incoming::Incoming),
     /// Remove a webhook
     Remove {
         /// The webhook's name
@@ -106,6 +110,7 @@ impl Webhook {
             Action::Remove { id, target } => {
                 target.api()?.fetch::<Deleted>(Method::DELETE, &WEBHOOK_PATH.fill([&id])).await?;
             }
+            Action::Incoming(incoming) => incoming.run().await?,
             Action::Status(Inquiry { json, target }) => status(&target, json).await?,
         }
         Ok(())

@@ -8,6 +8,9 @@ use crate::model::UserId;
 
 const STOPPED: &str = "this reply was stopped";
 const MUTED: &str = "muted by who runs this conversation";
+const ARCHIVED: &str = "this conversation is archived";
+const GUEST: &str =
+    "a guest reaches only the conversations that an administrator has chosen, and their members";
 const BANNED_SUFFIX: &str = " is banned from this conversation";
 const QUOTA_PREFIX: &str = "`size`: this user's files take ";
 
@@ -20,6 +23,10 @@ pub enum Cause {
     Muted,
     /// A new member is banned.
     Banned,
+    /// The conversation is archived.
+    Archived,
+    /// The user, or one whom the command names, is a guest.
+    Guest,
     /// The file does not fit in its owner's quota.
     OverQuota,
 }
@@ -31,6 +38,14 @@ impl Rejection {
 
     pub(crate) fn muted() -> Self {
         Self::Forbidden(MUTED.to_owned())
+    }
+
+    pub(crate) fn archived() -> Self {
+        Self::Forbidden(ARCHIVED.to_owned())
+    }
+
+    pub(crate) fn guest() -> Self {
+        Self::Forbidden(GUEST.to_owned())
     }
 
     pub(crate) fn banned(user: &UserId) -> Self {
@@ -46,6 +61,8 @@ impl Rejection {
         match self {
             Self::Forbidden(why) if why == STOPPED => Some(Cause::Stopped),
             Self::Forbidden(why) if why == MUTED => Some(Cause::Muted),
+            Self::Forbidden(why) if why == ARCHIVED => Some(Cause::Archived),
+            Self::Forbidden(why) if why == GUEST => Some(Cause::Guest),
             Self::Forbidden(why) if why.ends_with(BANNED_SUFFIX) => Some(Cause::Banned),
             Self::TooLarge(why) if why.starts_with(QUOTA_PREFIX) => Some(Cause::OverQuota),
             _ => None,

@@ -200,6 +200,11 @@ pub enum Effect {
         /// Which device.
         device: DeviceId,
     },
+    /// A conversation that is or was listed has changed.
+    Listed {
+        /// Which one.
+        conversation: ConversationId,
+    },
     /// A metadata record was set or removed.
     Noted {
         /// The record's key.

@@ -57,7 +57,7 @@ commands! {
     /// Deletes a conversation: its memberships end, and its messages are hidden.
     5 DeleteConversation { conversation: ConversationId } => {
         version: INITIAL, reach: Members(conversation), adds: false,
-        apply: conversations::delete::delete(tx, &conversation),
+        apply: conversations::delete::on_request(tx, &conversation),
     }
     /// Registers a device, with its cursor before the first item.
     6 RegisterDevice { user: UserId, device: DeviceId, kind: DeviceKind } => {
@@ -276,7 +276,7 @@ commands! {
     /// Makes a user a member of an [open](crate::conversations::Terms::is_open) conversation, never its owner.
     59 Join { user: UserId, conversation: ConversationId } => {
         version: DIRECTORY, reach: Changes(conversation, 1), adds: true,
-        apply: members::apply::join_open(tx, user, &conversation),
+        apply: members::apply::join_open(tx, &user, &conversation),
     }
     /// Opens a report, unless the reporter has an open one with the same subject and reason.
     60 Report { reporter: UserId, subject: Reported, reason: CompactString } => {
@@ -395,17 +395,20 @@ commands! {
     }
     /// Creates a conversation with a key, picture, data, permissions or labels.
     84 CreateGoverned { creation: Box<Creation>, governance: Box<Governance> } => {
-        version: GOVERNANCE, reach: Users(creation.members.len() + 1), adds: true,
+        version: GOVERNANCE, values: governance.version(), precheck: check_extended(tx, governance.version()),
+        reach: Users(creation.members.len() + 1), adds: true,
         apply: create::create_with_details(tx, *creation, &governance),
     }
     /// Updates a conversation's description, controls and labels, unless `version` is given and is not the current one.
     85 Govern { actor: Actor, conversation: ConversationId, version: Option<u64>, update: Box<ConversationUpdate>, governance: Box<Governance> } => {
-        version: GOVERNANCE, reach: Members(conversation), adds: false,
+        version: GOVERNANCE, values: governance.version(), precheck: check_extended(tx, governance.version()),
+        reach: Members(conversation), adds: false,
         apply: conversations::update::describe(tx, &actor, &conversation, version, *update, &governance),
     }
     /// [`Command::EndStreaming`] that depends on the message's version, or streams it again.
     86 EditVersion(versioned: Box<VersionedEdit>) => {
-        version: MESSAGE_VERSIONS, reach: Members(&versioned.end.edit.conversation), adds: !versioned.end.only_interrupts(),
+        version: MESSAGE_VERSIONS, values: versioned.required_version(), precheck: check_extended(tx, versioned.required_version()),
+        reach: Members(&versioned.end.edit.conversation), adds: !versioned.end.only_interrupts(),
         fingerprint: Some(versioned.fingerprint()),
         apply: edit::amend_version(tx, *versioned),
     }
@@ -413,5 +416,35 @@ commands! {
     87 SignIn { user: UserId, change: users::SignInChange } => {
         version: SIGN_IN, values: change.version(), reach: Users(0), adds: false,
         apply: users::sign_in::change(tx, &user, change),
+    }
+    /// Makes a user a guest or a bot, or with `None` an ordinary user.
+    88 SetKind { user: UserId, kind: Option<UserKind> } => {
+        version: USER_KINDS, reach: Users(0), adds: false,
+        apply: users::kind::set(tx, &user, kind),
+    }
+    /// Internal: ends the connections of the next guests whose time is up.
+    89 EndGuests => {
+        version: USER_KINDS, reach: Users(0), adds: false,
+        apply: users::kind::end_guests(tx),
+    }
+    /// Sets the retention of all conversations that have none of their own.
+    90 SetDefaultRetention(default: DefaultRetention) => {
+        version: COMPLIANCE, reach: Users(0), adds: false,
+        apply: retention::default::set(tx, default),
+    }
+    /// Internal: gives a conversation the default retention, if it is to have that.
+    91 FollowDefault { conversation: ConversationId } => {
+        version: COMPLIANCE, reach: Members(conversation), adds: false,
+        apply: retention::default::follow(tx, &conversation),
+    }
+    /// Places a legal hold with this note, or with `None` lifts it.
+    92 SetLegalHold { subject: HoldSubject, note: Option<CompactString> } => {
+        version: COMPLIANCE, reach: Users(0), adds: false,
+        apply: legal_holds::set(tx, subject, note),
+    }
+    /// Internal: deletes the next copies that only a lifted legal hold has kept.
+    93 SweepPreserved => {
+        version: COMPLIANCE, reach: Users(GARBAGE_PER_ENTRY), adds: false,
+        apply: legal_holds::copies::sweep(tx),
     }
 }

@@ -19,6 +19,7 @@ use crate::members::{MAX_MEMBERS_PER_COMMAND, Member, MemberChange, Members, Rol
 use crate::messages::send::check_ttl;
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::{check_not_blocked, with_blocks};
+use crate::retention::default;
 use crate::retention::release::check_member_count;
 use crate::retention::{Released, Retention};
 use crate::store::apply::check_len;
@@ -30,6 +31,7 @@ use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Admission, Refusal, Tx};
 use crate::store::{dedup, metadata};
 use crate::users::delete::check_not_deleted;
+use crate::users::kind::check_no_guest;
 use crate::users::query::DeletionLookup as _;
 use crate::{Fault, Gather as _, files, version};
 
@@ -76,6 +78,14 @@ impl NewConversation {
         Ok(Self { kind, members, name, retention, terms: Terms::default(), initiator })
     }
 
+    /// The retention that it begins with. An import, which has no members yet, sets that later.
+    fn initial_retention(&self, tx: &mut Tx<'_>, id: &ConversationId) -> Result<Retention, Fault> {
+        if self.members.is_empty() {
+            return Ok(self.retention);
+        }
+        default::for_new(tx, id, self.retention, self.initiator.is_none() || tx.ledger.by_backend)
+    }
+
     /// A request without members.
     pub(crate) fn empty(kind: ConversationKind) -> Self {
         let (members, name, retention, terms) = Default::default();
@@ -109,10 +119,13 @@ pub(crate) fn create(
         Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
+    default::check_requested(tx, *retention, tx.ledger.by_backend)?;
     let (conversation, existed) = match kind {
         ConversationKind::Direct => find_or_create_direct(tx, owner, request)?,
         ConversationKind::Group | ConversationKind::Channel => {
+            check_no_guest(tx, [owner])?;
             check_not_deleted(tx, request.members.keys())?;
+            check_no_guest(tx, request.members.keys())?;
             check_not_blocked(tx, owner, request.members.keys())?;
             (create_with_next_id(tx, request)?, false)
         }
@@ -171,7 +184,10 @@ pub(crate) fn create_with_details(
             (conversation, true)
         }
         None => {
+            check_no_guest(tx, (!by_backend).then_some(&owner))?;
             check_not_deleted(tx, params.members.keys())?;
+            check_no_guest(tx, params.members.keys().filter(|_| !by_backend))?;
+            default::check_requested(tx, retention, by_backend)?;
             check_not_blocked(tx, &owner, params.members.keys())?;
             for user in params.members.keys().filter(|_| is_direct) {
                 check_not_blocked(tx, user, [&owner])?;
@@ -198,7 +214,9 @@ pub(crate) fn create_with_details(
                 params.members.values_mut().for_each(|member| member.role = Role::Member);
             }
             params.initiator.take_if(|_| by_backend);
-            (create_with_next_id(tx, NewConversation { terms, ..params })?, false)
+            create_with_next_id(tx, NewConversation { terms, ..params })?;
+            super::listing::update(tx, &id)?;
+            (id, false)
         }
     };
     let outcome = DedupOutcome::Created { conversation: conversation.clone(), existed };
@@ -374,7 +392,8 @@ pub(crate) fn recreate(
     }
     let slot = tx.conversation_slot(id)?;
     tx.load_member_set(slot)?;
-    let NewConversation { members, name, retention, initiator, .. } = request;
+    let retention = request.initial_retention(tx, id)?;
+    let NewConversation { members, name, initiator, .. } = request;
     let mut joining = Vec::with_capacity(members.len());
     for (user, member) in &members {
         joining.push((user, tx.load_membership(user, id)?, member.role));
@@ -395,7 +414,8 @@ pub(crate) fn insert_conversation(
     id: &ConversationId,
     request: NewConversation,
 ) -> Result<usize, Fault> {
-    let NewConversation { kind, members, name, retention, terms, initiator } = request;
+    let retention = request.initial_retention(tx, id)?;
+    let NewConversation { kind, members, name, terms, initiator, .. } = request;
     let mut joining = Vec::with_capacity(members.len());
     for (user, member) in &members {
         joining.push((user, tx.user_slot(user)?, member.role));

@@ -17,6 +17,13 @@ use crate::streams::model::Stage;
 use crate::streams::read::StreamLookup as _;
 use crate::{Fault, files, governance, imports, members, streams, version};
 
+/// A backend's deletion, which a legal hold prevents.
+pub(crate) fn on_request(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
+    tx.require_conversation(id)?;
+    crate::legal_holds::check_deletion(tx, id)?;
+    delete(tx, id)
+}
+
 pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     let tail = tx.require_conversation(id)?.tail;
     files::gc_index::index_deleted(tx, id, tail)?;
@@ -25,6 +32,9 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
     index::forget_conversation(tx, id)?;
     imports::record::forget(tx, id)?;
     metadata::put(tx, governance::keys::controls(id), None)?;
+    super::listing::update(tx, id)?;
+    metadata::put(tx, crate::messages::keys::mentions_of_all(id), None)?;
+    metadata::put(tx, crate::retention::keys::own_retention(id), None)?;
     let slot = tx.conversation_slot(id)?;
     if tx.load_member_set(slot)? > tx.thresholds().stream_members && !tx.before(version::STREAMS) {
         begin_incremental_deletion(tx, id, slot)?;

@@ -9,6 +9,7 @@ pub(crate) mod update;
 pub(crate) mod delete;
 pub(crate) mod index;
 mod directory;
+pub(crate) mod listing;
 pub(crate) mod direct;
 pub(crate) mod query;
 pub(crate) mod activity;

@@ -41,7 +41,7 @@ pub struct ConversationSummary {
     pub with: Option<UserId>,
     /// How many members it has.
     pub members: usize,
-    /// How many of the unread messages mention the user.
+    /// How many messages after the read position [call for](Message::calls) the user.
     pub mentions: u64,
     /// The user's preferences.
     pub preferences: Preferences,
@@ -166,8 +166,11 @@ impl View<'_> {
         let mut card = DescriptionLookup::card(self, id)?;
         let preferences = self.preferences(id, user)?;
         let muted_until_ms = self.shown_mute(id, (user, role), now_ms)?;
-        let mentions =
-            if unread > 0 { self.mentions_after(user, id, &record, read, now_ms)? } else { 0 };
+        let mentions = if read < record.tail {
+            self.mentions_after(user, id, &record, read, now_ms)?
+        } else {
+            0
+        };
         // Hide a last message that precedes the user's join, or that the user has cleared.
         let hidden_to =
             self.pre_join_hidden_to(id, record.terms, user)?.max(preferences.cleared_to);

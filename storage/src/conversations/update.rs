@@ -10,11 +10,14 @@ use super::model::{Card, ConversationChange, ConversationRecord, ConversationUpd
 use super::query::DescriptionLookup as _;
 use super::{index, keys};
 use crate::command::{Actor, Rejection, Reply};
+use crate::conversations::listing;
 use crate::files::{FileId, holders};
+use crate::governance::Switch;
 use crate::governance::{self, Controls, Governance, GovernanceLookup as _};
 use crate::members::apply::notify_members;
 use crate::members::rights::{Action, check_visible, permit, permit_terms};
 use crate::messages::MAX_DATA_BYTES;
+use crate::messages::notices::{self, Notice};
 use crate::messages::revise::{require_visible_message, visible_message};
 use crate::model::ConversationId;
 use crate::queues::spans::HotContent;
@@ -72,12 +75,23 @@ pub(crate) fn describe(
     index::rename(tx, index_entry, old.name.as_deref(), new.name.as_deref())?;
     file.map_or(Ok(()), |file| holders::set_picture(tx, key, file))?;
     metadata::put(tx, keys::card(conversation), Some(codec::encode(&updated).into()))?;
+    let was_archived = tx.controls(conversation)?.is_on(Switch::Archived);
     governance::set(tx, conversation, governance, terms)?;
+    let renamed = (new.name != old.name).then(|| new.name.clone().unwrap_or_default());
     tx.load_members(slot)?;
     tx.write(|to| {
         to.change_conversation(slot, |record| *record = new);
         notify_changed(to, slot);
     });
+    listing::update(tx, conversation)?;
+    if let Some(name) = renamed {
+        notices::of_conversation(tx, conversation, actor.user(), Notice::Renamed, &name)?;
+    }
+    if let Some(on) = governance.controls.switch(Switch::Archived).filter(|on| *on != was_archived)
+    {
+        let notice = if on { Notice::Archived } else { Notice::Unarchived };
+        notices::of_conversation(tx, conversation, actor.user(), notice, "")?;
+    }
     Ok(Reply::Described { version: updated.version, done: true })
 }
 

@@ -12,6 +12,7 @@ use super::query::decode;
 use super::{bucket, gc_index, keys};
 use crate::catalogue::Kind;
 use crate::cold::Pairs;
+use crate::legal_holds::Preserved;
 use crate::messages::Message;
 use crate::model::UserId;
 use crate::store::records;
@@ -55,6 +56,10 @@ impl FileCheck {
         each(cold, keys::all_delivered(), |key, delivered: Delivered| {
             listed.insert(gc_index::delivered_key(key, &delivered));
             delivered.files.into_iter().for_each(|id| self.hold(id));
+            Ok(())
+        })?;
+        each(cold, store::keys::all_of(Kind::Preserved), |_, copy: Preserved| {
+            copy.files.into_iter().for_each(|id| self.hold(id));
             Ok(())
         })?;
         each(cold, keys::all_pictures(), |_, id| {

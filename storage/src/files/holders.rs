@@ -82,7 +82,9 @@ fn release_with_state(
         Keeping::Held(_) => Keeping::Over,
         _ => return Err(Fault::invariant(format!("file {id} does not count its holder"))),
     };
-    put_record(tx, &FileRecord { keeping, ..record })
+    let mut record = FileRecord { keeping, ..record };
+    super::preserved::disown_if_only_preserved(tx, &mut record)?;
+    put_record(tx, &record)
 }
 
 /// Stateless validation of the files that a sender attaches.

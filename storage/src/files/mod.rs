@@ -10,6 +10,7 @@ mod attempts;
 pub(crate) mod holders;
 pub(crate) mod removal;
 pub(crate) mod protection;
+pub(crate) mod preserved;
 pub(crate) mod backups;
 pub mod bucket;
 pub(crate) mod query;

@@ -15,6 +15,7 @@ use super::model::{
     Delivered, FileDetails, FileId, FileRecord, FileUsage, Holder, Keeping, Part, Upload,
 };
 use crate::catalogue::Kind;
+use crate::conversations::listing;
 use crate::fs::Disk;
 use crate::limits::MAX_VALUE_BYTES;
 use crate::members::rights::Rights;
@@ -142,7 +143,7 @@ pub(crate) trait FileLookup: Rights + Sized {
         reader: Option<&UserId>,
         id: &ConversationId,
     ) -> Result<bool, Fault> {
-        reader.map_or(Ok(true), |reader| Ok(self.membership(reader, id)?.is_some()))
+        reader.map_or(Ok(true), |reader| listing::may_read(self, reader, id))
     }
 
     /// The files that a member can read through a message.

@@ -29,6 +29,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply
             return Err(Rejection::Forbidden(reason.to_owned()).into());
         }
     }
+    super::preserved::check_removal(tx, &record)?;
     if let Keeping::Held(holders) = record.keeping {
         put_value(tx, keys::of_file(Kind::RemovedFile, id), Some(&holders))?;
     }

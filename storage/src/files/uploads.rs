@@ -261,7 +261,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
 }
 
 /// Removes a file from its owner's indexes and quota.
-fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
+pub(super) fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
     let Some(owner) = &record.owner else { return Ok(()) };
     let Attachment { id, size, .. } = record.upload.file;
     if let Some(client_id) = &record.upload.client_id {

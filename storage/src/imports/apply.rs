@@ -1,6 +1,8 @@
 //! Applies import commands to the state machine, and begins, continues or cancels a conversation's
 //! import.
 
+use compact_str::CompactString;
+
 use super::model::{Details, Import, Position, Source, Step};
 use super::record::{ImportLookup as _, ImportRecord, Stage, keys};
 use super::{corrections, members, messages, record, restrictions, users};
@@ -11,6 +13,7 @@ use crate::conversations::direct::Direct as _;
 use crate::conversations::update::check_direct_terms;
 use crate::conversations::{MAX_CONVERSATION_KEY_BYTES, Terms, index};
 use crate::governance::{self, Controls, Governance};
+use crate::legal_holds::{self, HoldSubject};
 use crate::members::query::MemberLookup as _;
 use crate::model::{ConversationId, UserId};
 use crate::store::apply::check_size;
@@ -46,6 +49,7 @@ pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> 
         Import::Adopt(source) => adopt(tx, &source, None),
         Import::AdoptUnchanged { source, restrictions } => adopt(tx, &source, Some(restrictions)),
         Import::Cancel(id) => cancel(tx, &id),
+        Import::Hold { source, note } => place_hold(tx, &source, note),
     };
     tx.write(|to| to.active.feed = feed);
     outcome
@@ -199,8 +203,18 @@ fn take_governed_step(
     let reply = take_step(tx, source, at, step, Some(details))?;
     if let Some(id) = tx.source_conversation(source)? {
         governance::set(tx, &id, &governance, Terms::default())?;
+        crate::conversations::listing::update(tx, &id)?;
     }
     Ok(reply)
+}
+
+fn place_hold(tx: &mut Tx<'_>, source: &Source, note: CompactString) -> Result<Reply, Refusal> {
+    match find_target(tx, source)? {
+        Some(id) if tx.is_held(&id)? => {
+            legal_holds::set(tx, HoldSubject::Conversation(id), Some(note))
+        }
+        _ => Err(Rejection::Changed.into()),
+    }
 }
 
 fn cancel(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {

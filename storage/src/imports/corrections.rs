@@ -17,7 +17,7 @@ use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::{Refusal, Tx};
-use crate::{Fault, conversations, members, version};
+use crate::{Fault, conversations, legal_holds, members, version};
 
 /// The record of an import that was opened to members. Imports from before
 /// [`version::IMPORT_CORRECTIONS`] have none, and count as used.
@@ -46,7 +46,7 @@ pub(super) fn open(tx: &mut Tx<'_>, id: &ConversationId, outline: u128) -> Resul
 /// since the conversation's tail reveals new messages.
 pub(crate) fn changed_by(command: &Command) -> Option<&ConversationId> {
     match command.unguarded() {
-        Command::ReleaseDue { .. } => None,
+        Command::ReleaseDue { .. } | Command::FollowDefault { .. } => None,
         command if command.sending().is_some() => None,
         Command::SetPreferences { conversation, payload, .. } => {
             payload.cleared_to.map(|_| conversation)
@@ -75,6 +75,7 @@ fn is_unused(store: &impl Lookup, id: &ConversationId) -> Result<bool, Fault> {
 pub(super) fn discard(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     let tail = tx.require_conversation(id)?.tail;
     require(is_unused(tx, id)?, "this conversation is in use, or was not imported")?;
+    legal_holds::check_deletion(tx, id)?;
     metadata::put_value(tx, keys::discarded(id), Some(&tail))?;
     record::forget(tx, id)?;
     delete(tx, id)

@@ -21,7 +21,7 @@ statuses! {
     ExportStatus::Exported => [
         Preferences, Reaction, Card, Profile, Relation, Bans, Mute, Stay, Member, Deletion, ReusedName,
         ClearedHistory, Access, SignOut, MentionsOnly, File, FilePart, Picture, StreamingMessage,
-        ConversationKey, FileQuota, StoppedMessage, Controls, MemberLabel, Binding;
+        ConversationKey, FileQuota, StoppedMessage, Controls, MemberLabel, Binding, LegalHolds, Preserved;
         Messages, Membership, Members, Conversation, User, Revision, Metadata
     ]
     ExportStatus::Derived => [
@@ -35,13 +35,14 @@ statuses! {
         BoundUser, Consent; Ending, Departure
     ]
     ExportStatus::Omitted("the cluster's settings, with its policies, filter and queue limits") => [
-        Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation, UserLimits;
+        Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation, UserLimits,
+        DefaultRetention;
     ]
     ExportStatus::Omitted("devices and their queues, push tokens and WeChat links") => [
         PushToken, PushTokenOwner, PushTokenTime, PushAccess, Badge, Link, AwaitedMedia, Stream, StreamBlock; Queue, Device
     ]
     ExportStatus::Omitted("webhooks and bots") => [
-        BotReplies, WebhookOptions, WebhookDrops, WebhookBacklog;
+        BotReplies, WebhookOptions, WebhookDrops, WebhookBacklog, IncomingWebhook;
     ]
     ExportStatus::Omitted("invitations") => [
         Invitations, BindingsSince;
@@ -50,14 +51,15 @@ statuses! {
         Report, LastReport, ReportByReporter, ReportBySubject;
     ]
     ExportStatus::Derived => [
-        ProtectedFile, FileHolder, HolderMigration, FieldVersions, OlderOwnUnread;
+        ProtectedFile, FileHolder, HolderMigration, FieldVersions, OlderOwnUnread, Listed, MentionsOfAll, GuestEnd,
+        OwnRetention, PreservedFile, PreservedCount, PreservedSweep;
     ]
     ExportStatus::Omitted("the former text of an answer that is being regenerated") => [
         FormerAnswer;
     ]
     ExportStatus::Omitted("the lifetime of new messages that a user has set in a direct conversation") => [;]
-    ExportStatus::Omitted("last-seen times") => [
-        LastSeen;
+    ExportStatus::Omitted("last-seen times and quiet hours") => [
+        LastSeen, QuietHours;
     ]
     ExportStatus::Omitted("files that no message or picture has") => [
         UnheldFile, DeliveredFiles, RemovedFile, KeptFile;

@@ -84,6 +84,9 @@ pub(super) fn open(
     if !id.is_derived() {
         index::rename(tx, (Names::Conversations, id.as_str()), None, name.as_deref())?;
     }
+    if retention != Retention::Forever {
+        crate::retention::default::record_choice(tx, id, retention, true)?;
+    }
     let slot = tx.conversation_slot(id)?;
     tx.write(|to| {
         to.change_conversation(slot, |it| {

@@ -17,6 +17,7 @@ use crate::members::Role;
 use crate::messages::Extras;
 use crate::model::{ClientId, ConversationId, DeviceId, UserId};
 use crate::retention::Retention;
+use crate::users::UserKind;
 use crate::version;
 
 /// What a `Command::Import` does.
@@ -69,6 +70,8 @@ pub enum Import {
         details: Details,
         governance: Governance,
     },
+    /// Places a legal hold on a conversation that is still held by its import. It needs [`version::COMPLIANCE`].
+    Hold { source: Source, note: CompactString },
 }
 
 /// Step fields added after the format of [`Step`] was released.
@@ -118,6 +121,10 @@ pub enum Restriction {
     },
     /// Only this account of a provider signs in as the user. It needs [`version::SIGN_IN`].
     Binding(u128),
+    /// The user is a guest or a bot. It needs [`version::USER_KINDS`].
+    Kind(UserKind),
+    /// A legal hold with this note. It needs [`version::COMPLIANCE`].
+    Hold(CompactString),
 }
 
 /// Names a conversation before it has an ID, so that its steps need not wait for each other.
@@ -300,8 +307,18 @@ pub enum ImportedRelation {
 impl Import {
     pub(crate) fn version(&self) -> u32 {
         match self {
-            Self::ContinueGoverned { .. }
-            | Self::Begin(Source::KeyedDirect(..))
+            Self::ContinueGoverned { governance, .. } => governance.version(),
+            Self::Continue { step: Step::Messages { messages, .. }, .. }
+            | Self::ContinueWith { step: Step::Messages { messages, .. }, .. }
+                if messages.iter().any(|it| it.extras.version() == version::CHANNELS) =>
+            {
+                version::CHANNELS
+            }
+            Self::Restrict { restriction: Restriction::Kind(_), .. } => version::USER_KINDS,
+            Self::Hold { .. } | Self::Restrict { restriction: Restriction::Hold(_), .. } => {
+                version::COMPLIANCE
+            }
+            Self::Begin(Source::KeyedDirect(..))
             | Self::Adopt(Source::KeyedDirect(..))
             | Self::AdoptUnchanged { source: Source::KeyedDirect(..), .. }
             | Self::Continue { source: Source::KeyedDirect(..), .. }

@@ -14,6 +14,7 @@ use crate::command::Reply;
 use crate::conversations::{ConversationRecord, Terms};
 use crate::files::FileCommand;
 use crate::governance::{Controls, GovernanceLookup as _};
+use crate::legal_holds::{self, HoldSubject};
 use crate::members::Stay;
 use crate::members::query::MemberLookup as _;
 use crate::members::rights::Rights as _;
@@ -44,6 +45,12 @@ pub(super) fn restrict(
         Restriction::FileQuota(bytes) => once(tx, user, FILE_QUOTA, |tx| {
             FileCommand::SetQuota { user: user.clone(), quota: Some(bytes) }.apply(tx)
         }),
+        Restriction::Hold(note) => once(tx, user, super::users::HOLD, |tx| {
+            legal_holds::set(tx, HoldSubject::User(user.clone()), Some(note))
+        }),
+        Restriction::Kind(kind) => {
+            once(tx, user, super::users::KIND, |tx| users::kind::set(tx, user, Some(kind)))
+        }
         Restriction::Binding(account) => once(tx, user, BINDING, |tx| {
             let is_free = users::sign_in::can_bind(tx, user, account)?;
             require(is_free, "this user or its `account` is bound to another here")?;

@@ -34,6 +34,8 @@ pub(super) const SUSPENSION: u8 = 6;
 pub(super) const FILE_QUOTA: u8 = 7;
 pub(super) const DELETION: u8 = 8;
 pub(super) const BINDING: u8 = 9;
+pub(super) const KIND: u8 = 10;
+pub(super) const HOLD: u8 = 11;
 
 pub(super) fn user(
     tx: &mut Tx<'_>,

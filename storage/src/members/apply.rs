@@ -14,6 +14,8 @@ use crate::conversations::direct::Direct as _;
 use crate::conversations::{ConversationChange, ConversationKind};
 use crate::governance::GovernanceLookup as _;
 use crate::limits::MAX_FAN_OUT;
+use crate::members::rights::check_not_archived;
+use crate::messages::notices::{self, Notice};
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
 use crate::relations::check_not_blocked;
@@ -25,7 +27,9 @@ use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Head, Refusal, Tx};
 use crate::store::writer::Writer;
 use crate::streams::read::StreamLookup as _;
+use crate::users::access::AccessLookup as _;
 use crate::users::delete::check_not_deleted;
+use crate::users::kind::check_no_guest;
 use crate::{Fault, streams, version};
 
 pub(crate) fn add(
@@ -47,6 +51,7 @@ pub(crate) fn add(
     }
     check_not_deleted(tx, &new)?;
     if let Actor::User(actor) = actor {
+        check_no_guest(tx, &new)?;
         check_not_blocked(tx, actor, &new)?;
     }
     let first_role =
@@ -54,25 +59,31 @@ pub(crate) fn add(
     let reply = admit(tx, (conversation, &head), &new, first_role)?;
     consent::record_new(tx, conversation, actor.user(), &new);
     confirmed.iter().try_for_each(|user| consent::give(tx, conversation, user))?;
+    notices::of_members(tx, conversation, actor.user(), Notice::Added, &new)?;
     Ok(reply)
 }
 
 /// Lets a user join an open conversation.
 pub(crate) fn join_open(
     tx: &mut Tx<'_>,
-    user: UserId,
+    user: &UserId,
     conversation: &ConversationId,
 ) -> Result<Reply, Refusal> {
     let head = tx.require_conversation(conversation)?;
-    check_not_deleted(tx, [&user])?;
-    if tx.membership(&user, conversation)?.is_some() {
-        consent::give(tx, conversation, &user)?;
+    check_not_deleted(tx, [user])?;
+    if tx.membership(user, conversation)?.is_some() {
+        consent::give(tx, conversation, user)?;
         return Ok(members_reply(tx.member_set(conversation)?.len()));
     }
+    check_no_guest(tx, [user])?;
     if head.terms.is_open != Some(true) {
         return Err(forbidden("this conversation is not open: a member has to add you"));
     }
-    admit(tx, (conversation, &head), &BTreeSet::from([user]), Role::Member)
+    check_not_archived(&tx.controls(conversation)?)?;
+    let new = BTreeSet::from([user.clone()]);
+    let reply = admit(tx, (conversation, &head), &new, Role::Member)?;
+    notices::of_members(tx, conversation, Some(user), Notice::Joined, &new)?;
+    Ok(reply)
 }
 
 /// Adds non-members, unless one is banned or there are too many. In an empty conversation, the first gets the role
@@ -194,6 +205,7 @@ pub(crate) fn remove(
     let remaining = tx.member_set(conversation)?.len() - departing.len();
     let audience = check_audience(tx, remaining, departing.len())?;
     remove_members(tx, conversation, &departing, MemberChange::Removed, audience)?;
+    notices::of_members(tx, conversation, actor.user(), Notice::Removed, &departing)?;
     Ok(members_reply(remaining))
 }
 
@@ -221,6 +233,7 @@ pub(crate) fn leave(
     let audience = check_audience(tx, remaining, 1)?;
     let departing = BTreeSet::from([user.clone()]);
     remove_members(tx, conversation, &departing, MemberChange::Left, audience)?;
+    notices::of_members(tx, conversation, Some(user), Notice::Left, &departing)?;
     Ok(members_reply(remaining))
 }
 
@@ -276,7 +289,7 @@ pub(crate) fn remove_members(
     Ok(())
 }
 
-/// The next owner: an admin, else an unmuted member, else anyone.
+/// The next owner: an admin, else an unmuted member who is no guest, else anyone.
 fn next_owner(
     tx: &Tx<'_>,
     conversation: &ConversationId,
@@ -287,6 +300,7 @@ fn next_owner(
     if next_owner.is_none() && !tx.before(version::PERMISSIONS) {
         next_owner = tx.find_member(conversation, |user, member| {
             Ok(remains(user)
+                && !tx.access(user)?.is_guest()
                 && (member.role != Role::Muted
                     || tx.muted_until_ms(conversation, user)? <= tx.now_ms()))
         })?;

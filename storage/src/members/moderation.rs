@@ -12,6 +12,7 @@ use crate::command::{Actor, Rejection, Reply};
 use crate::conversations::ConversationChange;
 use crate::conversations::update::notify_changed;
 use crate::governance::GovernanceLookup as _;
+use crate::messages::notices::{self, Notice};
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
 use crate::store::apply::check_size;
@@ -21,6 +22,7 @@ use crate::store::metadata;
 use crate::store::tx::{Refusal, Tx};
 use crate::streams::read::StreamLookup as _;
 use crate::users::Trace;
+use crate::users::access::AccessLookup as _;
 use crate::{Fault, codec, users, version};
 
 pub(crate) fn mute_or_ban(
@@ -38,7 +40,7 @@ pub(crate) fn mute_or_ban(
         (MuteOrBan::Muted { until_ms }, Some(role)) => {
             mute(tx, conversation, user, role, until_ms)?;
         }
-        (MuteOrBan::Banned { on }, _) => ban(tx, conversation, user, role.is_some(), on)?,
+        (MuteOrBan::Banned { on }, _) => ban(tx, (actor, conversation), user, role.is_some(), on)?,
     }
     Ok(Reply::Done)
 }
@@ -71,7 +73,7 @@ fn mute(
 
 fn ban(
     tx: &mut Tx<'_>,
-    conversation: &ConversationId,
+    (actor, conversation): (&Actor, &ConversationId),
     user: &UserId,
     is_member: bool,
     on: bool,
@@ -89,6 +91,7 @@ fn ban(
         let audience = check_audience(tx, tx.member_set(conversation)?.len() - 1, 1)?;
         let leaving = BTreeSet::from([user.clone()]);
         remove_members(tx, conversation, &leaving, MemberChange::Removed, audience)?;
+        notices::of_members(tx, conversation, actor.user(), Notice::Removed, &leaving)?;
     }
     put_banned(tx, conversation, &banned)?;
     users::traces::set(tx, user, &Trace::Banned(conversation.clone()), on)?;
@@ -122,6 +125,9 @@ pub(crate) fn set_role(
     if role == Role::Owner && tx.controls(conversation)?.is_managed() {
         return Err(forbidden("a managed conversation has no owner"));
     }
+    if role.runs() && tx.access(user)?.is_guest() {
+        return Err(Rejection::guest().into());
+    }
     if current == Role::Owner {
         return Err(forbidden("an owner hands the conversation over to somebody else"));
     }
@@ -139,5 +145,9 @@ pub(crate) fn set_role(
             to.set_role(slot, (id, user), role);
         }
     });
+    if role == Role::Owner {
+        let new = BTreeSet::from([user.clone()]);
+        notices::of_members(tx, conversation, actor.user(), Notice::Owner, &new)?;
+    }
     Ok(Reply::Done)
 }

@@ -14,6 +14,7 @@ use crate::command::{Actor, Ground, Rejection};
 use crate::conversations::direct::Direct;
 use crate::conversations::{ConversationKind, ConversationRecord, Terms};
 use crate::files::Files;
+use crate::governance::Switch;
 use crate::governance::{Allowed, Controls, GovernanceLookup, Permission};
 use crate::imports::record::check_not_held;
 use crate::messages::{Extras, Message, Progress};
@@ -71,6 +72,12 @@ pub(crate) trait Rights: Metadata + Direct {
         context: DecisionContext,
     ) -> Result<Role, Refusal> {
         check_kind(head, action)?;
+        if action.is_archivable() {
+            check_not_archived(controls)?;
+        }
+        if action.excludes_guests() && !context.by_backend && self.access(user)?.is_guest() {
+            return Err(Rejection::guest().into());
+        }
         let rule = action.rule(head.terms, controls, context.by_backend);
         if self.is_blocked_in(id, user)? {
             role = Role::Muted;
@@ -183,6 +190,10 @@ fn forbidden(reason: impl Into<String>) -> Refusal {
     Rejection::Forbidden(reason.into()).into()
 }
 
+pub(crate) fn check_not_archived(controls: &Controls) -> Result<(), Rejection> {
+    if controls.is_on(Switch::Archived) { Err(Rejection::archived()) } else { Ok(()) }
+}
+
 fn check_kind(head: &Head, action: Action) -> Result<(), Refusal> {
     if head.kind == ConversationKind::Direct && !action.default_rule(head.terms).in_direct {
         return Err(forbidden("a direct conversation stays as it is"));
@@ -291,6 +302,9 @@ pub(crate) fn permit_content(
     extras: &Extras,
     has_lifetime: bool,
 ) -> Result<bool, Refusal> {
+    if extras.mention_all && !tx.ledger.by_backend {
+        permit(tx, Some(sender), id, Action::MentionAll)?;
+    }
     if *controls == Controls::default() || tx.ledger.by_backend {
         return Ok(false);
     }
@@ -375,9 +389,13 @@ impl View<'_> {
         {
             role = Role::Member;
         }
+        let (is_guest, is_archived) =
+            (self.access(user)?.is_guest(), controls.is_on(Switch::Archived));
+        let is_locked = self.default_retention()?.is_some_and(|it| !it.members_may_change);
         let may = |action: Action| {
             let rule = action.rule(record.terms, controls, false);
             (rule.in_direct || record.kind != ConversationKind::Direct)
+                && !(is_guest && action.excludes_guests() || is_archived && action.is_archivable())
                 && !(rule.reports_mute && role == Role::Muted)
                 && rule.admits(role, record.kind, controls)
         };
@@ -390,7 +408,7 @@ impl View<'_> {
             ("react", may(Action::React)),
             ("pin", may(Action::Pin)),
             ("clear", may(Action::Clear)),
-            ("delete", may(Action::SetRetention)),
+            ("delete", may(Action::SetRetention) && !is_locked),
             ("change", may(Action::Describe)),
             ("add", may(Action::Add)),
             ("remove", may(Action::Remove)),
@@ -398,6 +416,7 @@ impl View<'_> {
             ("mute", may(Action::MuteOrBan)),
             ("set_role", may(Action::SetRole)),
             ("set_terms", may(Action::SetTerms)),
+            ("mention_all", may(Action::Write) && may(Action::MentionAll) && !id.is_direct()),
         ];
         Ok(all.into_iter().filter_map(|(name, is_allowed)| is_allowed.then_some(name)).collect())
     }

@@ -14,11 +14,14 @@ use super::send::check_message_data;
 use super::stops::{StreamingEnd, is_stopped, may_stop};
 use super::{conflicts, keys, regeneration};
 use crate::command::{Fingerprint, Rejection, Reply};
+use crate::legal_holds::{Loss, copies};
 use crate::members::rights::{
     Action, check_visible, permit, permit_revision, permit_system_revision,
 };
+use crate::messages::{MAX_MENTIONS, Mentioned, mentions};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::store::apply::check_len;
+use crate::store::apply::check_size;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome, fields_fingerprint};
 use crate::store::metadata;
 use crate::store::tx::{Admission, Refusal, Ticket, Tx};
@@ -35,10 +38,12 @@ pub(crate) struct Edit {
     pub(crate) restarts: bool,
     /// Whether it only interrupts. A body is then the text so far, and not the editor's.
     pub(crate) keeps_text: bool,
+    pub(crate) mentioned: Option<Mentioned>,
 }
 
-/// An edit that depends on the message's version, or streams the message again.
+/// An edit that depends on the message's version, streams the message again, or changes whom it mentions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredEdit", into = "StoredEdit")]
 pub struct VersionedEdit {
     pub end: StreamingEnd,
     /// The [version](Message::version) that the message must have. For a user, only what the edit replaces must be as it was then.
@@ -47,12 +52,52 @@ pub struct VersionedEdit {
     pub follows: Option<ClientId>,
     /// Whether the message streams again, starting with the edit's body.
     pub restarts: bool,
+    /// Whom the message mentions from now on. Since version 22.
+    pub mentioned: Option<Mentioned>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredEdit(StreamingEnd, Option<u64>, Option<ClientId>, EditTail);
+
+/// The first two variants encode like `restarts`, which was the last field.
+#[derive(Serialize, Deserialize)]
+enum EditTail {
+    Plain,
+    Restarts,
+    Mentions(bool, Mentioned),
+}
+
+impl From<VersionedEdit> for StoredEdit {
+    fn from(VersionedEdit { end, version, follows, restarts, mentioned }: VersionedEdit) -> Self {
+        let tail = match mentioned {
+            Some(mentioned) => EditTail::Mentions(restarts, mentioned),
+            None if restarts => EditTail::Restarts,
+            None => EditTail::Plain,
+        };
+        Self(end, version, follows, tail)
+    }
+}
+
+impl From<StoredEdit> for VersionedEdit {
+    fn from(StoredEdit(end, version, follows, tail): StoredEdit) -> Self {
+        let (restarts, mentioned) = match tail {
+            EditTail::Plain => (false, None),
+            EditTail::Restarts => (true, None),
+            EditTail::Mentions(restarts, mentioned) => (restarts, Some(mentioned)),
+        };
+        Self { end, version, follows, restarts, mentioned }
+    }
 }
 
 impl VersionedEdit {
     /// An edit without a condition.
     pub fn new(end: StreamingEnd) -> Self {
-        Self { end, version: None, follows: None, restarts: false }
+        Self { end, version: None, follows: None, restarts: false, mentioned: None }
+    }
+
+    /// The state machine version that this value needs.
+    pub(crate) fn required_version(&self) -> u32 {
+        if self.mentioned.is_some() { version::CHANNELS } else { version::MESSAGE_VERSIONS }
     }
 
     /// The condition is left out: an earlier attempt may have reached a node that ignored it.
@@ -77,7 +122,8 @@ pub(crate) fn amend_version(tx: &mut Tx<'_>, edit: VersionedEdit) -> Result<Repl
 
 fn amend_if_current(tx: &mut Tx<'_>, versioned: VersionedEdit) -> Result<Reply, Refusal> {
     let fingerprint = versioned.fingerprint();
-    let VersionedEdit { end, version, follows, restarts } = versioned;
+    let VersionedEdit { end, version, follows, restarts, mentioned } = versioned;
+    check_size("mentions", mentioned.as_ref().map_or(0, |it| it.users.len()), MAX_MENTIONS)?;
     let keeps_text = end.only_interrupts();
     let only_stops = end.is_final && keeps_text;
     let StreamingEnd { edit: requested, so_far, replaces_shown, is_final } = end;
@@ -87,6 +133,9 @@ fn amend_if_current(tx: &mut Tx<'_>, versioned: VersionedEdit) -> Result<Reply, 
         requested;
     check_len("bytes of the body", body.as_ref(), MAX_BODY_BYTES)?;
     data.as_ref().map_or(Ok(()), |data| check_message_data(tx, data))?;
+    if mentioned.is_some() && body.is_none() {
+        return Err(Rejection::BadRequest("`mentions` goes with a `body`".to_owned()).into());
+    }
     if body.is_none() && data.is_none() && !interrupts {
         return Err(Rejection::BadRequest("an edit needs `body` or `data`".to_owned()).into());
     }
@@ -110,6 +159,10 @@ fn amend_if_current(tx: &mut Tx<'_>, versioned: VersionedEdit) -> Result<Reply, 
     {
         permit_revision((user, role), &old.sender, Action::Edit)?;
         permit_system_revision(tx, role, &old, Action::Edit)?;
+    }
+    let mentions_all = old.more.as_ref().is_some_and(|more| more.extras.mention_all);
+    if mentioned.as_ref().is_some_and(|it| it.all && !mentions_all) {
+        permit(tx, user, &conversation, Action::MentionAll)?;
     }
     if restarts {
         permit(tx, user, &conversation, Action::Write)?;
@@ -149,7 +202,7 @@ fn amend_if_current(tx: &mut Tx<'_>, versioned: VersionedEdit) -> Result<Reply, 
         tx,
         (user, ticket),
         (&conversation, &old),
-        Edit { body, data, interrupts, replaces_shown, is_final, restarts, keeps_text },
+        Edit { body, data, interrupts, replaces_shown, is_final, restarts, keeps_text, mentioned },
     )
 }
 
@@ -159,7 +212,7 @@ pub(super) fn edit(
     tx: &mut Tx<'_>,
     (user, ticket): (Option<&UserId>, Ticket),
     (conversation, old): (&ConversationId, &Message),
-    Edit { body, data, interrupts, replaces_shown, is_final, restarts, keeps_text }: Edit,
+    Edit { body, data, interrupts, replaces_shown, is_final, restarts, keeps_text, mentioned }: Edit,
 ) -> Result<Reply, Refusal> {
     let edited_at_ms = old.more.as_ref().and_then(|more| more.edited_at_ms);
     // Each run of a streaming message has its own time.
@@ -198,6 +251,9 @@ pub(super) fn edit(
         if let Some(data) = data {
             more.extras.data = data;
         }
+        if let Some(Mentioned { users, all }) = mentioned.clone() {
+            (more.extras.mentions, more.extras.mention_all) = (users, all);
+        }
     }
     let has_result = body.is_some() || ends_streaming;
     if let Some(body) = body {
@@ -210,6 +266,14 @@ pub(super) fn edit(
             regeneration::settle(tx, conversation, &mut new)?;
         }
         conflicts::record(tx, conversation, old, &new)?;
+    }
+    if mentioned.is_some() && !is_repeated_stop {
+        mentions::record(tx, conversation, &new)?;
+    }
+    // The text of a streamed message that only grows is not lost.
+    let [old_data, new_data] = [old, &new].map(|it| it.more.iter().flat_map(|it| &it.extras.data));
+    if !(ends_streaming && extends_text || old.body == new.body) || old_data.ne(new_data) {
+        copies::keep(tx, conversation, [old], Loss::Edited)?;
     }
     let slot = tx.conversation_slot(conversation)?;
     tx.load_members(slot)?;

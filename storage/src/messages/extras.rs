@@ -27,6 +27,10 @@ pub struct Extras {
     pub replies: Replies,
     /// Whether it is or was streaming.
     pub progress: Progress,
+    /// Whether it mentions all members. Since version 22, like the next.
+    pub mention_all: bool,
+    /// In a quiet thread, the members who take part, the latest first. Only the store sets this.
+    pub alerts: Vec<UserId>,
 }
 
 impl Extras {
@@ -38,9 +42,15 @@ impl Extras {
             || self.progress != Progress::Whole
     }
 
+    fn alerts_others(&self) -> bool {
+        self.mention_all || !self.alerts.is_empty()
+    }
+
     /// The state machine version that this value needs.
     pub(crate) fn version(&self) -> u32 {
-        if self.is_extended() {
+        if self.alerts_others() {
+            version::CHANNELS
+        } else if self.is_extended() {
             version::THREADS
         } else if matches!(self.files, Files::None) {
             version::METADATA
@@ -81,13 +91,15 @@ pub enum Progress {
 
 /// The last field of encoded [`Extras`]. Encoding is positional, so newer fields are added as variants here.
 #[derive(Serialize, Deserialize)]
-enum EncodedTail<R, A, F> {
+enum EncodedTail<R, A, F, U> {
     Normal,
     Silent,
     System,
     Asked(Tone, R),
     Attached(Tone, A),
     Extended(Tone, F, Option<u64>, Replies, Progress),
+    /// Adds `mention_all` and `alerts`.
+    Alerting(Tone, F, Option<u64>, Replies, Progress, bool, U),
 }
 
 impl Serialize for Extras {
@@ -96,6 +108,18 @@ impl Serialize for Extras {
             EncodedTail::Extended(self.tone, &self.files, self.thread, self.replies, self.progress)
         };
         let tail = match (&self.files, self.tone) {
+            (files, tone) if self.alerts_others() => {
+                let Self { thread, replies, progress, mention_all, .. } = *self;
+                EncodedTail::Alerting(
+                    tone,
+                    files,
+                    thread,
+                    replies,
+                    progress,
+                    mention_all,
+                    &self.alerts,
+                )
+            }
             (_, Tone::Notice) => extended(),
             _ if self.is_extended() => extended(),
             (Files::None, Tone::Normal) => EncodedTail::Normal,
@@ -110,7 +134,7 @@ impl Serialize for Extras {
 
 impl<'de> Deserialize<'de> for Extras {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        type Owned = EncodedTail<Vec<FileRef>, Vec<Attachment>, Files>;
+        type Owned = EncodedTail<Vec<FileRef>, Vec<Attachment>, Files, Vec<UserId>>;
         let (reply_to, mentions, data, tail): (_, _, _, Owned) = Deserialize::deserialize(from)?;
         let plain = Self { reply_to, mentions, data, ..Self::default() };
         Ok(match tail {
@@ -123,6 +147,9 @@ impl<'de> Deserialize<'de> for Extras {
             }
             EncodedTail::Extended(tone, files, thread, replies, progress) => {
                 Self { tone, files, thread, replies, progress, ..plain }
+            }
+            EncodedTail::Alerting(tone, files, thread, replies, progress, mention_all, alerts) => {
+                Self { tone, files, thread, replies, progress, mention_all, alerts, ..plain }
             }
         })
     }
@@ -158,10 +185,11 @@ impl MessageDetails {
     pub(crate) fn memory(&self) -> usize {
         // A B-tree node has eleven key slots and eleven value slots, and is at least half full.
         const NODE_BYTES: usize = 24 * size_of::<CompactString>();
-        let Extras { mentions, data, files, .. } = &self.extras;
+        let Extras { mentions, data, files, alerts, .. } = &self.extras;
         size_of::<Self>()
             + codec::encoded_len(self)
             + size_of_val(mentions.as_slice())
+            + size_of_val(alerts.as_slice())
             + size_of_val(files.attached())
             + size_of_val(self.reactions.as_slice())
             + data.len().div_ceil(5) * NODE_BYTES

@@ -40,3 +40,8 @@ pub(crate) fn former_answer(conversation: &ConversationId, seq: u64) -> Vec<u8> 
 pub(crate) fn field_versions(conversation: &ConversationId, seq: u64) -> Vec<u8> {
     with_number(key_for(Kind::FieldVersions, conversation.as_str(), ""), seq)
 }
+
+/// The newest messages of a conversation that mention all members.
+pub(crate) fn mentions_of_all(conversation: &ConversationId) -> Vec<u8> {
+    key_for(Kind::MentionsOfAll, "", conversation.as_str())
+}

@@ -12,7 +12,8 @@ pub(crate) mod stops;
 pub(crate) mod regeneration;
 pub(crate) mod conflicts;
 pub(crate) mod own_unread;
-mod mentions;
+pub(crate) mod mentions;
+pub(crate) mod notices;
 mod history;
 pub(crate) mod segments;
 pub(crate) mod endings;
@@ -27,5 +28,7 @@ pub use self::limits::{
     MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_OWN_UNREAD, MAX_SOURCES_BYTES, MAX_TTL_MS, REPLY_LOOKBACK,
     SOURCES_KEY,
 };
+pub use self::mentions::Mentioned;
 pub use self::model::{Amendment, Change, Message, PostRequest, Revision, Target};
+pub use self::notices::{NOTICE_TYPE, SYSTEM_SENDER};
 pub use self::stops::StreamingEnd;

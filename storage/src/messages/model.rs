@@ -137,6 +137,18 @@ impl Message {
             .is_none_or(|more| matches!(more.extras.tone, Tone::Normal | Tone::Notice))
     }
 
+    /// Whether it may notify anybody.
+    pub fn notifies(&self) -> bool {
+        self.counts() || self.more.as_ref().is_some_and(|more| !more.extras.alerts.is_empty())
+    }
+
+    /// Whether it calls for a member's attention: by a mention, or as a reply in a quiet thread in which the member takes part.
+    pub fn calls(&self, user: &UserId) -> bool {
+        let Some(more) = self.more.as_ref().filter(|_| self.sender != *user) else { return false };
+        let Extras { mentions, mention_all, alerts, .. } = &more.extras;
+        alerts.contains(user) || self.counts() && (*mention_all || mentions.contains(user))
+    }
+
     /// Whether it is from the application rather than its sender.
     pub fn is_system(&self) -> bool {
         self.more
@@ -196,6 +208,7 @@ impl Revision {
 
 /// The payload of a `Command::Post`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "nearly all are messages")]
 pub enum PostRequest {
     /// A message.
     Message {

@@ -7,6 +7,7 @@ use super::model::{Message, Revision};
 use crate::Fault;
 use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::files::holders;
+use crate::legal_holds::{Loss, copies};
 use crate::members::rights::{
     Action, as_backend, check_visible, permit, permit_revision, permit_system_revision,
 };
@@ -85,6 +86,7 @@ pub(crate) fn revise(
     if is_recorded {
         tx.load_endings(&conversation, seq)?;
     }
+    copies::keep(tx, &conversation, [&old], Loss::Recalled)?;
     reactions::forget(tx, &conversation, &old)?;
     holders::release_all(tx, &conversation, &old)?;
     expiry::forget(tx, &conversation, &old)?;

@@ -8,24 +8,28 @@ use compact_str::CompactString;
 use super::endings::never_counted;
 use super::extras::{Extras, MessageDetails};
 use super::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT,
-    MAX_SOURCES_BYTES, MAX_TTL_MS, SOURCES_KEY,
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS, MAX_SOURCES_BYTES,
+    MAX_TTL_MS, SOURCES_KEY,
 };
 use super::mentions;
 use super::model::{Change, Message, Target};
 use super::revise::{MessageRef, revise};
-use super::{PostRequest, Revision, keys, own_unread};
+use super::{PostRequest, Revision, own_unread};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply};
+use crate::conversations::ConversationRecord;
 use crate::conversations::create;
 use crate::conversations::create::NewConversation;
 use crate::conversations::update::check_data;
 use crate::files::{holders, removal};
 use crate::governance::{self, GovernanceLookup as _};
+use crate::governance::{Controls, Switch};
 use crate::imports::record::check_not_held;
+use crate::members::rights::check_not_archived;
 use crate::members::rights::{
     Action, Rights as _, decision_context, forbids_recall, permit_content,
 };
 use crate::members::{Role, consent};
+use crate::messages::Tone;
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::with_blocks;
 use crate::retention::Retention;
@@ -36,7 +40,7 @@ use crate::store::dedup::{DedupKeyRef, DedupOutcome};
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Admission, Head, Refusal, SenderSlot, Tx};
 use crate::store::{dedup, metadata};
-use crate::{Fault, codec, threads, users, version};
+use crate::{Fault, threads, users, version};
 
 /// The content of a send.
 #[derive(Default)]
@@ -178,7 +182,7 @@ pub(crate) fn send(
     // A muted sender's recipient may have been deleted, and the name reused.
     let cached_sender = cached_sender.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
     let was_cached = cached_sender.is_some();
-    let (slot, member, retention) = match cached_sender {
+    let (slot, member) = match cached_sender {
         Some((head, role, slot)) => {
             tx.permit_member(
                 (sender, role),
@@ -187,16 +191,15 @@ pub(crate) fn send(
                 decision_context(tx),
             )?;
             check_reply_targets(tx, sender, (&conversation, &head), reply_targets)?;
-            (slot.conversation, Some(slot), head.retention)
+            (slot.conversation, Some(slot))
         }
         None if is_announcement && tx.membership(sender, &conversation)?.is_none() => {
-            let (slot, retention) = load_for_outsider(tx, sender, &conversation, reply_targets)?;
-            (slot, None, retention)
+            check_not_archived(&controls)?;
+            (load_for_outsider(tx, sender, &conversation, reply_targets)?, None)
         }
         None => {
-            let (slot, retention) =
-                load_for_member(tx, sender, &conversation, peer, reply_targets)?;
-            (slot.conversation, Some(slot), retention)
+            let slot = load_for_member(tx, sender, &conversation, peer, reply_targets)?;
+            (slot.conversation, Some(slot))
         }
     };
     let at_ms = tx.now_ms();
@@ -207,7 +210,7 @@ pub(crate) fn send(
     if member.is_some() && !was_cached {
         consent::give(tx, &conversation, sender)?;
     }
-    let new_ttl_ms = tx.hot.active.conversations[slot].record.new_ttl_ms;
+    let ConversationRecord { new_ttl_ms, retention, .. } = tx.hot.active.conversations[slot].record;
     content.ttl_ms = content.ttl_ms.into_iter().chain(new_ttl_ms).min();
     let expires_at_ms = if tx.before(version::RETENTION) {
         content.expires_at_ms(retention, at_ms)
@@ -229,6 +232,11 @@ pub(crate) fn send(
     }
     let Content { body, content_type, mut extras, .. } = content;
     extras.files = files;
+    if let Some(root) = quiet_root(&controls, &extras) {
+        extras.alerts =
+            mentions::participants(tx, (sender, &conversation), root, &extras.mentions)?;
+        extras.tone = Tone::Silent;
+    }
     let more = (extras != Extras::default())
         .then(|| Box::new(MessageDetails { extras, edited_at_ms: None, reactions: Vec::new() }));
     let message = Message {
@@ -257,7 +265,7 @@ pub(crate) fn send(
         tx.load_endings(&conversation, seq)?;
     }
     expiry::index(tx, &conversation, &message)?;
-    record_mentions(tx, &conversation, &message)?;
+    mentions::record(tx, &conversation, &message)?;
     let keeps_unread = content.keeps_unread || !tx.before(version::SAFE_DEFAULTS);
     let read = member.and_then(|it| Some(tx.hot.active.membership(it.membership)?.read));
     let keeps_read_position = match read.filter(|_| keeps_unread) {
@@ -285,24 +293,10 @@ pub(crate) fn send(
     }))
 }
 
-/// Records a message with each member whom it mentions.
-fn record_mentions(
-    tx: &mut Tx<'_>,
-    conversation: &ConversationId,
-    message: &Message,
-) -> Result<(), Fault> {
-    let Some(more) = &message.more else { return Ok(()) };
-    for user in more.extras.mentions.iter().filter(|user| **user != message.sender) {
-        if let Some(membership) = tx.membership(user, conversation)? {
-            let key = keys::mentions(user, conversation);
-            let mut unread = mentions::mentions(tx, &key)?;
-            unread.retain(|seq| *seq > membership.read && *seq != message.seq);
-            unread.push(message.seq);
-            let oldest = unread.len().saturating_sub(MAX_MENTIONS_KEPT);
-            metadata::put(tx, key, Some(codec::encode(&unread[oldest..].to_vec()).into()))?;
-        }
-    }
-    Ok(())
+/// The thread of a new message, if it is to alert only those who take part there.
+pub(crate) fn quiet_root(controls: &Controls, extras: &Extras) -> Option<u64> {
+    let is_quiet = controls.is_on(Switch::QuietThreads) && extras.tone == Tone::Normal;
+    extras.thread.filter(|_| is_quiet && !extras.mention_all)
 }
 
 /// Checks and loads what a sender's first send in a generation touches; creates a missing direct conversation.
@@ -312,17 +306,17 @@ fn load_for_member(
     conversation: &ConversationId,
     peer: Option<UserId>,
     reply_targets: ReplyTargets,
-) -> Result<(SenderSlot, Retention), Refusal> {
-    let (slot, retention, found) = match (tx.head(conversation)?, peer) {
+) -> Result<SenderSlot, Refusal> {
+    let (slot, found) = match (tx.head(conversation)?, peer) {
         (None, Some(peer)) => {
             check_no_reply_targets(reply_targets)?;
             let requested = with_blocks(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
-            (create::insert_conversation(tx, conversation, requested)?, Retention::Forever, None)
+            (create::insert_conversation(tx, conversation, requested)?, None)
         }
         (Some(head), Some(peer)) if restarts_direct(tx, &head, conversation, sender, &peer)? => {
             check_no_reply_targets(reply_targets)?;
             let requested = with_blocks(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
-            (create::recreate(tx, conversation, requested)?, Retention::Forever, None)
+            (create::recreate(tx, conversation, requested)?, None)
         }
         _ => {
             let head = tx.require_conversation(conversation)?;
@@ -331,15 +325,15 @@ fn load_for_member(
             let target = (conversation, &head, &tx.controls(conversation)?);
             tx.permit_member(member, target, Action::Write, decision_context(tx))?;
             check_reply_targets(tx, sender, (conversation, &head), reply_targets)?;
-            (tx.conversation_slot(conversation)?, head.retention, Some(membership))
+            (tx.conversation_slot(conversation)?, Some(membership))
         }
     };
     if consent::is_missing(tx, conversation, sender)? {
         // Not cached, since the send may yet be refused.
         tx.load_members(slot)?;
-        return Ok((tx.load_reader(slot, sender, conversation, found)?, retention));
+        return Ok(tx.load_reader(slot, sender, conversation, found)?);
     }
-    Ok((tx.load_sender(slot, sender, conversation, found)?, retention))
+    Ok(tx.load_sender(slot, sender, conversation, found)?)
 }
 
 /// Validates a non-member's send and loads the records that it changes. Returns the conversation's slot.
@@ -348,7 +342,7 @@ fn load_for_outsider(
     sender: &UserId,
     conversation: &ConversationId,
     reply_targets: ReplyTargets,
-) -> Result<(usize, Retention), Refusal> {
+) -> Result<usize, Refusal> {
     let head = tx.require_conversation(conversation)?;
     check_not_held(tx, conversation)?;
     users::delete::check_not_deleted(tx, [sender])?;
@@ -356,7 +350,7 @@ fn load_for_outsider(
     let slot = tx.conversation_slot(conversation)?;
     record_outsider(tx, sender, (conversation, slot))?;
     tx.load_members(slot)?;
-    Ok((slot, head.retention))
+    Ok(slot)
 }
 
 /// Records a departure for a non-member sender, since deletion and export find a user's messages by departures.

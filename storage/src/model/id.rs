@@ -180,7 +180,7 @@ impl ConversationId {
     }
 
     /// Whether it is that of a direct conversation.
-    pub(crate) fn is_direct(&self) -> bool {
+    pub fn is_direct(&self) -> bool {
         self.0.starts_with("d-")
     }
 

@@ -162,6 +162,7 @@ impl View<'_> {
         }
         let mut is_done = self.being_deleted(1)?.is_empty()
             && self.garbage_step()?.is_none()
+            && self.preserved_sweep()?.is_none()
             && self.stream_steps().is_empty();
         let mut search = ExpirySearch::default();
         while is_done && !search.has_ended() {

@@ -12,6 +12,7 @@ use super::model::{ExpiryPolicy, Retention};
 use super::retained::Retained as _;
 use crate::command::{Command, Rejection, Reply, Retired};
 use crate::files::holders;
+use crate::legal_holds::{Loss, copies};
 use crate::limits::STEP_COMMANDS;
 use crate::messages::Message;
 use crate::model::ConversationId;
@@ -126,6 +127,7 @@ pub(crate) fn expire(
     expired.retain(|message| filter.matches(message, now_ms));
     if !expired.is_empty() {
         let slot = tx.conversation_slot(conversation)?;
+        copies::keep(tx, conversation, &expired, Loss::Expired)?;
         for old in &expired {
             reactions::forget(tx, conversation, old)?;
             holders::release_all(tx, conversation, old)?;

@@ -46,3 +46,13 @@ pub(super) fn expiry_parts(key: &[u8]) -> Result<(u64, ConversationId, u64), cra
         _ => Err(crate::Fault::corrupt("a malformed key in the expiry index")),
     }
 }
+
+/// The cluster's default retention.
+pub(super) fn default_retention() -> Vec<u8> {
+    key_for(Kind::DefaultRetention, "", "")
+}
+
+/// Records that a conversation's retention was chosen instead of the default.
+pub(crate) fn own_retention(id: &ConversationId) -> Vec<u8> {
+    key_for(Kind::OwnRetention, "", id.as_str())
+}

@@ -13,11 +13,13 @@ pub(crate) mod policy;
 pub(crate) mod ages;
 pub(crate) mod expiry;
 pub(crate) mod release;
+pub(crate) mod default;
 pub(crate) mod trim;
 pub(crate) mod eviction;
 pub(crate) mod eviction_plan;
 pub mod erasure;
 
+pub use self::default::DefaultRetention;
 pub use self::eviction::{EvictStep, Eviction, Shortage};
 pub use self::eviction_plan::{EvictionPlan, EvictionSurvey};
 pub use self::expiry::ExpirySearch;

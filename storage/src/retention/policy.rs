@@ -14,6 +14,7 @@ use super::limits::{EXPIRED_KEPT_MS, RELEASED_PER_COMMAND, TRIM_STEP};
 use super::model::{Retention, RetentionLimits};
 use super::retained::Retained as _;
 use crate::conversations::ConversationRecord;
+use crate::legal_holds;
 use crate::limits::MAX_FAN_OUT;
 use crate::members::query::MemberLookup;
 use crate::messages::Message;
@@ -104,7 +105,12 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         let purge_age_ms = retention.ttl_ms().map(|ttl_ms| ttl_ms.saturating_add(EXPIRED_KEPT_MS));
         let expired_ms =
             purge_age_ms.and_then(|purge_age_ms| self.now_ms.checked_sub(purge_age_ms));
-        if let Some(cutoff_ms) = expired_ms.max(self.evicted_to_ms) {
+        // Under a legal hold, eviction would only turn messages into copies.
+        let evicted_to_ms = match self.evicted_to_ms {
+            Some(_) if to < last && legal_holds::covers(self.store, id)? => None,
+            to_ms => to_ms,
+        };
+        if let Some(cutoff_ms) = expired_ms.max(evicted_to_ms) {
             to = self.advance_while(id, to, last, |message| message.at_ms <= cutoff_ms)?;
         }
         if to < last && matches!(retention, Retention::UntilDelivered { .. }) {

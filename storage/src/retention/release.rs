@@ -10,6 +10,7 @@ use crate::command::{Actor, Command, Rejection, Reply};
 use crate::conversations::update::notify_changed;
 use crate::conversations::{ConversationKind, ConversationRecord};
 use crate::files::holders;
+use crate::legal_holds::{Loss, copies};
 use crate::limits::MAX_TRIMS;
 use crate::members::MAX_MEMBERS_TOLD_OF_CHANGES;
 use crate::members::rights::{Action, permit};
@@ -17,6 +18,7 @@ use crate::messages::Message;
 use crate::messages::send::check_ttl;
 use crate::model::ConversationId;
 use crate::planted::Bug;
+use crate::retention::default;
 use crate::store::apply::check_size;
 use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata as _;
@@ -98,18 +100,31 @@ pub(crate) fn retain(
     let (head, _) = permit(tx, actor.user(), conversation, Action::SetRetention)?;
     let members = tx.member_set(conversation)?.len();
     check_member_count(requested, members)?;
+    let by_backend = actor.user().is_none() || tx.ledger.by_backend;
+    default::check_change(tx, by_backend)?;
     let spares_earlier = !tx.before(version::SAFE_DEFAULTS)
-        && actor.user().is_some()
-        && !tx.ledger.by_backend
+        && !by_backend
         && head.kind == ConversationKind::Direct
         && members > 1
         && head.tail > head.gone_to;
     let retention = if spares_earlier { at_least(head.retention, requested)? } else { requested };
     let new_ttl_ms = requested.ttl_ms().filter(|_| retention != requested);
+    default::record_choice(tx, conversation, requested, by_backend)?;
+    store_retention(tx, conversation, retention, new_ttl_ms)?;
+    Ok(Reply::Done)
+}
+
+/// Stores a conversation's retention and the lifetime of its new messages, and tells its members of a change.
+pub(super) fn store_retention(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    retention: Retention,
+    new_ttl_ms: Option<u64>,
+) -> Result<(), Fault> {
     let slot = tx.conversation_slot(conversation)?;
     let mut record = tx.hot.active.conversations[slot].record.clone();
     if (record.retention, record.new_ttl_ms) == (retention, new_ttl_ms) {
-        return Ok(Reply::Done);
+        return Ok(());
     }
     record.new_ttl_ms = new_ttl_ms;
     if record.retention != retention {
@@ -120,7 +135,7 @@ pub(crate) fn retain(
         to.change_conversation(slot, |stored| *stored = record);
         notify_changed(to, slot);
     });
-    Ok(Reply::Done)
+    Ok(())
 }
 
 /// The retention closest to `requested` that keeps each message as long as `current` does.
@@ -219,6 +234,7 @@ pub(crate) fn release(
         return Ok(Reply::Done);
     }
     let mut purged = tx.messages(conversation, head.first, to)?;
+    copies::keep(tx, conversation, &purged, Loss::Released)?;
     // The newest message keeps its slot.
     let newest = if to == head.tail { purged.pop() } else { None };
     for message in purged.iter().chain(&newest) {
@@ -273,8 +289,14 @@ impl View<'_> {
         let ids = self.stored_conversations(search.after.as_ref(), step)?;
         search.ended = ids.len() < step;
         let mut commands = Vec::new();
+        let default = default::stored(self)?.filter(|_| search.reasons == Reasons::Settings);
         for id in ids {
-            if let Some(record) = Lookup::conversation(self, &id)? {
+            let record = Lookup::conversation(self, &id)?;
+            if let Some((default, record)) = default.zip(record.as_ref())
+                && default.changes(self, &id, record)?
+            {
+                commands.push(Command::FollowDefault { conversation: id.clone() });
+            } else if let Some(record) = record {
                 let to = purgeable_to(&policy, &mut search.backlogs, &id, &record)?;
                 if to > record.gone_to()
                     || search.reasons == Reasons::Settings

@@ -137,6 +137,8 @@ pub(crate) fn metadata(key: &MetadataKey) -> Vec<u8> {
         MetadataKey::Webhook(id) => key_for(Kind::WebhookOptions, "", id.as_str()),
         MetadataKey::WebhookDrops(id) => key_for(Kind::WebhookDrops, "", id.as_str()),
         MetadataKey::WebhookBacklog(id) => key_for(Kind::WebhookBacklog, "", id.as_str()),
+        MetadataKey::QuietHours(user) => key_for(Kind::QuietHours, "", user.as_str()),
+        MetadataKey::IncomingWebhook(id) => key_for(Kind::IncomingWebhook, "", id.as_str()),
         MetadataKey::Badge(user, device, id) => {
             [&notifications::keys::badges_on(user, device), id.as_str().as_bytes()].concat()
         }

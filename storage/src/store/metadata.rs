@@ -12,6 +12,7 @@ use super::keys;
 use super::lookup::Lookup;
 use super::query::View;
 use super::tx::{Refusal, Tx};
+use crate::catalogue::Kind;
 use crate::command::{Effect, Rejection, Reply};
 use crate::files::holders;
 use crate::limits::{MAX_METADATA_BYTES, MAX_PAGE, MAX_VALUE_BYTES};
@@ -45,6 +46,10 @@ pub enum MetadataKey {
     Badge(UserId, DeviceId, WebhookId),
     /// A webhook: how far its notifications for large conversations have come. Since version 8.
     WebhookBacklog(WebhookId),
+    /// The daily hours in which a user is not notified. Since version 22, like the next.
+    QuietHours(UserId),
+    /// A secret URL that posts to a conversation.
+    IncomingWebhook(WebhookId),
 }
 
 impl MetadataKey {
@@ -60,6 +65,8 @@ impl MetadataKey {
             Self::Badge(..) => version::NOTIFICATIONS,
             Self::Webhook(_) | Self::WebhookDrops(_) => version::BOT_REPLIES,
             Self::WebhookBacklog(_) => version::STREAMS,
+            Self::QuietHours(_) => version::CHANNELS,
+            Self::IncomingWebhook(_) => version::USER_KINDS,
         }
     }
 }
@@ -162,9 +169,9 @@ pub(crate) fn set_value(
             let existing = tx.ledger.state.feed.settings_of(id);
             existing.ok_or(Rejection::NotFound("webhook".to_owned()))?;
         }
-        MetadataKey::Queues | MetadataKey::Oldest => {}
+        MetadataKey::Queues | MetadataKey::Oldest | MetadataKey::IncomingWebhook(_) => {}
         // Referring to a user creates it.
-        MetadataKey::User(user) | MetadataKey::Queue(user) => {
+        MetadataKey::User(user) | MetadataKey::Queue(user) | MetadataKey::QuietHours(user) => {
             check_not_deleted(tx, [user])?;
             let _slot = tx.user_slot(user)?;
         }
@@ -240,6 +247,21 @@ impl View<'_> {
         let more = entries.len() > limit;
         entries.truncate(limit);
         Ok((entries, more))
+    }
+
+    /// The incoming webhooks after this one, in the order of their IDs.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn incoming_webhooks(
+        &self,
+        after: Option<&WebhookId>,
+        limit: usize,
+    ) -> Result<Vec<(WebhookId, Bytes)>, Fault> {
+        let after = after.map(|id| keys::metadata(&MetadataKey::IncomingWebhook(id.clone())));
+        let prefix = keys::all_of(Kind::IncomingWebhook);
+        let entries = self.metadata_after(prefix, &after.unwrap_or_default(), limit)?;
+        entries.into_iter().map(with_trailing_id).collect()
     }
 
     /// The metadata record with this key.

@@ -138,6 +138,9 @@ fn first_send(tx: &Tx<'_>, sender: &UserId, id: &ConversationId, peer: Option<&U
             let _ = (tx.stored_user(peer), tx.deletion(peer), tx.membership(peer, id));
             let _ = (tx.is_blocked_by(sender, peer), tx.relation(sender, peer));
             let _ = (tx.reuse(sender), tx.reuse(peer), tx.is_held(id));
+            let _ =
+                (tx.access(sender), tx.access(peer), users::kind::check_reach(tx, sender, peer));
+            let _ = retention::default::stored(tx);
         }
         None if role.is_ok() => {
             let _ = (tx.muted_until_ms(id, sender), tx.is_held(id), tx.departure(sender, id));
@@ -152,7 +155,13 @@ fn optional_fields(
     (id, head): (&ConversationId, Option<Head>),
     (seq, ends_ms): (u64, Option<u64>),
 ) {
-    for user in &extras.mentions {
+    let root = tx.controls(id).ok().and_then(|controls| send::quiet_root(&controls, extras));
+    let alerts =
+        root.map(|root| messages::mentions::participants(tx, (sender, id), root, &extras.mentions));
+    if extras.mention_all {
+        let _ = (tx.metadata_at(&messages::keys::mentions_of_all(id)), tx.membership(sender, id));
+    }
+    for user in extras.mentions.iter().chain(alerts.iter().flatten().flatten()) {
         let _ = (tx.membership(user, id), tx.metadata_at(&messages::keys::mentions(user, id)));
     }
     if extras.progress == messages::Progress::Streaming {
@@ -241,7 +250,7 @@ fn forwarded(tx: &Tx<'_>, run: &Forwarded) {
 fn named(tx: &Tx<'_>, actor: Option<&UserId>, users: &[UserId]) {
     for user in users.iter().take(crate::members::MAX_MEMBERS_PER_COMMAND) {
         let _ = (tx.stored_user(user), tx.deletion(user));
-        let _ = actor.map(|actor| tx.is_blocked_by(actor, user));
+        let _ = actor.map(|actor| (tx.is_blocked_by(actor, user), tx.access(user)));
     }
 }
 

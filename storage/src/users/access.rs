@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::UserKind;
 use super::delete::check_not_deleted;
 use super::keys;
 use crate::command::{Effect, Reply};
@@ -17,9 +18,10 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, View, garbage, metadata};
 use crate::{Fault, codec, devices, version, wechat};
 
-/// A user's suspension and sign-outs, since version 7. It outlasts the user's deletion. Times are in
+/// A user's kind, suspension and sign-outs, since version 7. The last two outlast the user's deletion. Times are in
 /// milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredAccess", into = "StoredAccess")]
 pub struct Access {
     /// Since when the user is suspended.
     pub suspended_at_ms: Option<u64>,
@@ -27,9 +29,58 @@ pub struct Access {
     pub signed_out_ms: Option<u64>,
     /// The latest sign-out of a single device since then.
     pub device_signed_out_ms: Option<u64>,
+    /// `None` for an ordinary user.
+    pub kind: Option<UserKind>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredAccess(Option<u64>, Option<u64>, AccessTail);
+
+/// The first two variants encode like `device_signed_out_ms`, which was the last field.
+#[derive(Serialize, Deserialize)]
+enum AccessTail {
+    Unset,
+    DeviceSignedOut(u64),
+    /// Since version 22.
+    WithKind(Option<u64>, UserKind),
+}
+
+impl From<Access> for StoredAccess {
+    fn from(access: Access) -> Self {
+        let tail = match (access.device_signed_out_ms, access.kind) {
+            (at_ms, Some(kind)) => AccessTail::WithKind(at_ms, kind),
+            (at_ms, None) => at_ms.map_or(AccessTail::Unset, AccessTail::DeviceSignedOut),
+        };
+        Self(access.suspended_at_ms, access.signed_out_ms, tail)
+    }
+}
+
+impl From<StoredAccess> for Access {
+    fn from(StoredAccess(suspended_at_ms, signed_out_ms, tail): StoredAccess) -> Self {
+        let (device_signed_out_ms, kind) = match tail {
+            AccessTail::Unset => (None, None),
+            AccessTail::DeviceSignedOut(at_ms) => (Some(at_ms), None),
+            AccessTail::WithKind(at_ms, kind) => (at_ms, Some(kind)),
+        };
+        Self { suspended_at_ms, signed_out_ms, device_signed_out_ms, kind }
+    }
 }
 
 impl Access {
+    pub fn is_guest(&self) -> bool {
+        matches!(self.kind, Some(UserKind::Guest { .. }))
+    }
+
+    /// When a guest's access ends, in milliseconds since the Unix epoch.
+    pub fn ends_ms(&self) -> Option<u64> {
+        if let Some(UserKind::Guest { until_ms }) = self.kind { until_ms } else { None }
+    }
+
+    /// Whether the user is suspended, or a guest whose time is up at `now_ms`.
+    pub fn is_locked_out(&self, now_ms: u64) -> bool {
+        self.suspended_at_ms.is_some() || self.ends_ms().is_some_and(|ms| ms <= now_ms)
+    }
+
     /// Whether a sign-out of all devices has ended this one, and it has not connected or signed in since.
     pub fn has_signed_out(&self, device: &DeviceRecord) -> bool {
         Some(device.used_at_ms) <= self.signed_out_ms
@@ -179,7 +230,7 @@ pub(crate) fn count_change(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> 
     Ok(())
 }
 
-fn put(tx: &mut Tx<'_>, user: &UserId, access: Access) -> Result<(), Fault> {
+pub(super) fn put(tx: &mut Tx<'_>, user: &UserId, access: Access) -> Result<(), Fault> {
     let value = (access != Access::default()).then_some(&access);
     metadata::put_value(tx, keys::access(user), value)
 }

@@ -3,6 +3,7 @@
 use super::limits::{ERASE_WORK, ERASE_WORK_BYTES, ERASED_PER_COMMAND};
 use super::model::Deletion;
 use crate::files::holders;
+use crate::legal_holds::{self, Loss, copies};
 use crate::messages::Message;
 use crate::model::{ConversationId, UserId};
 use crate::reactions::reaction_mask;
@@ -24,6 +25,7 @@ pub(super) fn next_messages(
     let slot = tx.conversation_slot(conversation)?;
     let shown_ms = tx.ledger.state.shown_ms();
     let mut work = 0;
+    let is_covered = legal_holds::covers(tx, conversation)?;
     for old in tx.messages(conversation, first, last)? {
         if work >= ERASE_WORK as usize {
             return Ok((old.seq, work));
@@ -35,6 +37,9 @@ pub(super) fn next_messages(
         }
         if !tx.before(version::METERED_DELETION) {
             work += size(&old) / ERASE_WORK_BYTES;
+        }
+        if is_covered && old.sender == *user {
+            copies::add(tx, conversation, &old, Loss::UserDeleted)?;
         }
         let is_newly_recalled = new.is_recalled() && !old.is_recalled();
         if is_newly_recalled {
@@ -87,7 +92,7 @@ fn anonymized(
         new.sender = successor.clone();
     }
     if let Some(more) = &mut new.more {
-        let mentions = more.extras.mentions.iter_mut();
+        let mentions = more.extras.mentions.iter_mut().chain(&mut more.extras.alerts);
         mentions.filter(|mentioned| *mentioned == user).for_each(|one| *one = successor.clone());
         if !more.reactions.is_empty() {
             let key = reactions::keys::reaction(conversation, old.seq, user);

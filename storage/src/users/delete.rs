@@ -327,10 +327,11 @@ fn remove_remaining_data(
         metadata::put(tx, presence::keys::last_seen(user), None)?;
         tx.write(|to| to.emit(Effect::Noted { about: MetadataKey::User(user.clone()) }));
     }
-    for key in [MetadataKey::User(user.clone()), MetadataKey::Queue(user.clone())] {
-        metadata::forget(tx, &key)?;
+    for key in [MetadataKey::User, MetadataKey::Queue, MetadataKey::QuietHours] {
+        metadata::forget(tx, &key(user.clone()))?;
     }
     metadata::put(tx, keys::limits(user), None)?;
     sign_in::forget(tx, user)?;
+    super::kind::store(tx, user, None)?;
     Ok((None, 0))
 }

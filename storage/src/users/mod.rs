@@ -1,10 +1,11 @@
-//! Users: sign-in, suspension, sign-out, export and deletion.
+//! Users: sign-in, guests, suspension, sign-out, export and deletion.
 
 mod model;
 mod limits;
 pub(crate) mod keys;
 pub(crate) mod access;
 pub(crate) mod admin_access;
+pub(crate) mod kind;
 pub(crate) mod own_limits;
 pub(crate) mod sign_in;
 pub(crate) mod delete;
@@ -16,6 +17,7 @@ mod export;
 pub use self::access::Access;
 pub use self::admin_access::{AccessChange, AdminAccess};
 pub use self::export::{Reading, Writings};
+pub use self::kind::UserKind;
 pub use self::limits::{
     ERASE_STEP_WORK, ERASE_WORK, ERASE_WORK_BYTES, ERASED_PER_COMMAND, ERASED_RELATIONS,
 };

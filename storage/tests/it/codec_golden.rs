@@ -64,224 +64,231 @@ macro_rules! variants {
 
 mod application;
 mod outcomes;
+mod teams;
 
 fn commands(vectors: &mut Vectors) {
     variants!(
-        vectors,
-        Command {
-            Send: application::send(),
-            CreateConversation: Command::CreateConversation {
-                owner: user("alice"),
-                kind: ConversationKind::Channel,
-                members: members(),
-                name: Some("News".into()),
-                retention: Retention::Ttl { ttl_ms: 1_000 },
-                client_id: client_id(),
-                attempt: Attempt(1),
-            },
-            AddMembers: Command::AddMembers {
-                actor: Actor::User(user("alice")),
-                conversation: group(),
-                members: members(),
-            },
-            RemoveMembers: Command::RemoveMembers {
-                actor: Actor::Admin,
-                conversation: group(),
-                members: members(),
-            },
-            Leave: Command::Leave { user: user("bob"), conversation: group() },
-            DeleteConversation: Command::DeleteConversation { conversation: group() },
-            RegisterDevice: Command::RegisterDevice {
-                user: user("bob"),
-                device: device(),
-                kind: DeviceKind::MiniProgram,
-            },
-            Acknowledge: Command::Acknowledge { user: user("bob"), device: device(), seq: 41 },
-            Revise: Command::Revise {
-                user: user("alice"),
-                conversation: group(),
-                seq: 7,
-                client_id: client_id(),
-                attempt: Attempt(1),
-                revision: Revision::Recall,
-            },
-            Read in Retired: Command::Retired(Retired::Read { user: user("bob"), conversation: group(), seq: 41 }),
-            RemoveDevice: Command::RemoveDevice { user: user("bob"), device: device() },
-            Expire: Command::Expire { conversation: group(), first: 7, last: 300 },
-            Activate: Command::Activate { version: 2 },
-            Clock: Command::Clock { shared: true, ran_ms: 60_000 },
-            BeginEpoch: Command::BeginEpoch { id: 0x0102_0304_0506_0708 },
-            RetireNode: Command::RetireNode { node: 3 },
-            Feed: Command::Feed { retention_limits: Some(FeedLimits { ms: 60_000, events: 300 }) },
-            SetWebhook: Command::SetWebhook { id: webhook(), settings: settings(), after: Some(7) },
-            RemoveWebhook: Command::RemoveWebhook { id: webhook() },
-            Deliver in Retired: Command::Retired(Retired::Deliver {
-                id: webhook(),
-                taken: 7,
-                next: 300,
-                answers: vec![answer()]
-            }),
-            SetMetadata: Command::SetMetadata {
-                about: MetadataKey::Device(user("bob"), device()),
-                value: Some(Bytes::from_static(b"ho")),
-            },
-            Post: Command::Post {
-                user: user("alice"),
-                client_id: client_id(),
-                attempt: Attempt(1),
-                asked: Some([0xee; 16]),
-                payload: PostRequest::Edit {
+            vectors,
+            Command {
+                Send: application::send(),
+                CreateConversation: Command::CreateConversation {
+                    owner: user("alice"),
+                    kind: ConversationKind::Channel,
+                    members: members(),
+                    name: Some("News".into()),
+                    retention: Retention::Ttl { ttl_ms: 1_000 },
+                    client_id: client_id(),
+                    attempt: Attempt(1),
+                },
+                AddMembers: Command::AddMembers {
+                    actor: Actor::User(user("alice")),
+                    conversation: group(),
+                    members: members(),
+                },
+                RemoveMembers: Command::RemoveMembers {
+                    actor: Actor::Admin,
+                    conversation: group(),
+                    members: members(),
+                },
+                Leave: Command::Leave { user: user("bob"), conversation: group() },
+                DeleteConversation: Command::DeleteConversation { conversation: group() },
+                RegisterDevice: Command::RegisterDevice {
+                    user: user("bob"),
+                    device: device(),
+                    kind: DeviceKind::MiniProgram,
+                },
+                Acknowledge: Command::Acknowledge { user: user("bob"), device: device(), seq: 41 },
+                Revise: Command::Revise {
+                    user: user("alice"),
                     conversation: group(),
                     seq: 7,
-                    body: Bytes::from_static(b"ho"),
+                    client_id: client_id(),
+                    attempt: Attempt(1),
+                    revision: Revision::Recall,
                 },
-            },
-            React: Command::React {
-                user: user("bob"),
-                conversation: group(),
-                seq: 7,
-                reaction: "+1".into(),
-                on: true,
-            },
-            Describe in Retired: Command::Retired(Retired::Describe {
-                actor: Actor::Admin,
-                conversation: group(),
-                version: Some(3),
-                payload: ConversationUpdate {
-                    name: Some("Lunch".into()),
-                    picture: Some("https://a/b".into()),
-                    data: Some([("color".into(), "red".into())].into()),
-                    terms: terms(),
+                Read in Retired: Command::Retired(Retired::Read { user: user("bob"), conversation: group(), seq: 41 }),
+                RemoveDevice: Command::RemoveDevice { user: user("bob"), device: device() },
+                Expire: Command::Expire { conversation: group(), first: 7, last: 300 },
+                Activate: Command::Activate { version: 2 },
+                Clock: Command::Clock { shared: true, ran_ms: 60_000 },
+                BeginEpoch: Command::BeginEpoch { id: 0x0102_0304_0506_0708 },
+                RetireNode: Command::RetireNode { node: 3 },
+                Feed: Command::Feed { retention_limits: Some(FeedLimits { ms: 60_000, events: 300 }) },
+                SetWebhook: Command::SetWebhook { id: webhook(), settings: settings(), after: Some(7) },
+                RemoveWebhook: Command::RemoveWebhook { id: webhook() },
+                Deliver in Retired: Command::Retired(Retired::Deliver {
+                    id: webhook(),
+                    taken: 7,
+                    next: 300,
+                    answers: vec![answer()]
+                }),
+                SetMetadata: Command::SetMetadata {
+                    about: MetadataKey::Device(user("bob"), device()),
+                    value: Some(Bytes::from_static(b"ho")),
                 },
-            }),
-            SetRole: Command::SetRole {
-                actor: Actor::User(user("alice")),
-                conversation: group(),
-                user: user("bob"),
-                role: Role::Admin,
-            },
-            Relate: Command::Relate {
-                user: user("alice"),
-                other: user("bob"),
-                payload: RelationUpdate {
-                    contact: Some(true),
-                    text: Some("hi".into()),
-                    remark: None,
-                    blocks: Some(false),
+                Post: Command::Post {
+                    user: user("alice"),
+                    client_id: client_id(),
+                    attempt: Attempt(1),
+                    asked: Some([0xee; 16]),
+                    payload: PostRequest::Edit {
+                        conversation: group(),
+                        seq: 7,
+                        body: Bytes::from_static(b"ho"),
+                    },
                 },
-            },
-            Restrain: Command::Restrain {
-                actor: Actor::Admin,
-                conversation: group(),
-                user: user("bob"),
-                payload: MuteOrBan::Muted { until_ms: 1_760_000_000_000 },
-            },
-            Pin: Command::Pin { actor: Actor::Admin, conversation: group(), seq: 7, on: true },
-            Trim in Retired: Command::Retired(Retired::Trim { user: user("bob"), head: 300 }),
-            Retain: Command::Retain {
-                actor: Actor::Admin,
-                conversation: group(),
-                retention: Retention::UntilDelivered { ttl_ms: 60_000 },
-            },
-            Release in Retired: Command::Retired(Retired::Release { conversation: group(), to: 300 }),
-            DeleteUser in Retired: Command::Retired(Retired::DeleteUser { user: user("bob"), keeps_messages: true }),
-            RestoreUser: Command::RestoreUser { user: user("bob") },
-            Erase in Retired: Command::Retired(Retired::Erase { user: user("bob") }),
-            ReleaseDue: Command::ReleaseDue { conversation: group(), to: 300 },
-            TrimDue: Command::TrimDue { user: user("bob"), head: 300 },
-            SetEviction: Command::SetEviction { enabled: Some(true), min_age_ms: Some(60_000) },
-            Evict: Command::Evict { version: 7, step: EvictStep::Finish },
-            EraseSteps: Command::EraseSteps { user: user("bob"), work: 300 },
-            IndexUsers in Retired: Command::Retired(Retired::IndexUsers {
-                found: [
-                    Trace::Wrote(group()),
-                    Trace::Banned(group()),
-                    Trace::Remarked(user("alice"))
-                ]
-                .map(|trace| (user("bob"), trace))
-                .into(),
-                done: true,
-            }),
-            SetPreferences: Command::SetPreferences {
-                user: user("bob"),
-                conversation: group(),
-                payload: PreferencesUpdate {
-                    notifications: Some(false),
-                    pinned: Some(true),
-                    hidden: None,
-                    unread: None,
-                    cleared_to: Some(7),
+                React: Command::React {
+                    user: user("bob"),
+                    conversation: group(),
+                    seq: 7,
+                    reaction: "+1".into(),
+                    on: true,
                 },
-            },
-            If: application::send().only_if(Condition::Settings(300)),
-            SignOut in Retired: Command::Retired(Retired::SignOut { user: user("bob"), device: Some(device()), at_ms: 300 }),
-            Suspend in Retired: Command::Retired(Retired::Suspend { user: user("bob"), on: true }),
-            NotifyOfMentions: Command::NotifyOfMentions {
-                user: user("bob"),
-                conversation: group()
-            },
-            DeliverFull: Command::DeliverFull {
-                id: webhook(),
-                taken: 7,
-                next: 300,
-                answers: vec![answer().into()]
-            },
-            Convert: Command::Convert { conversation: group(), members: 250 },
-            ClearDeleted: Command::ClearDeleted { conversation: group(), members: 250 },
-            TrimStream: Command::TrimStream { conversation: group() },
-            ShortenCall: Command::ShortenCall { id: webhook(), next: 300, to: 7 },
-            ReadPrivately: Command::ReadPrivately {
-                user: user("bob"),
-                conversation: group(),
-                seq: 41
-            },
-            BeginFile in Retired: Command::Retired(Retired::BeginFile {
-                owner: user("bob"),
-                upload: Box::new(files::upload()),
-                quota: 1 << 30
-            }),
-            AddParts: files::add_parts(),
-            CancelFile: Command::CancelFile { owner: user("bob"), id: files::ID },
-            SetProfile: Command::SetProfile {
-                user: user("bob"),
-                profile: Bytes::from_static(b"ho"),
-                picture: files::ID
-            },
-            EndDelivered: Command::EndDelivered { messages: vec![(group(), 300)] },
-            DropFiles: Command::DropFiles { files: vec![files::ID] },
-            Create in Retired: application::create(),
-            Amend in Retired: application::amend(),
-            Join: Command::Join { user: user("bob"), conversation: group() },
-            Report: application::report(),
-            CloseReport: Command::CloseReport(300),
-            ExpireReports: Command::ExpireReports,
-            Seen: Command::Seen(members()),
-            IndexNames in Retired: Command::Retired(Retired::IndexNames),
-            Link: application::link(),
-            Forwarded: Command::Forwarded(Forwarded::new(u64::MAX, 300, 2..7)),
-            Restored: Command::Restored(1 << 40),
-            CollectGarbage: Command::CollectGarbage,
-            LinkWithMedia: application::link_with_media(),
-            AttachMedia: application::attach_media(),
-            ExpirePushToken: application::expire_push_token(),
-            File: Command::File(roost_storage::files::FileCommand::Index),
-            EndStreaming: application::end_streaming(),
-            ReportMessage: application::report_message(),
-            PostKeepingUnread: application::post_keeping_unread(),
-            Import: Command::Import(imports::cancel()),
-            Bucket: Command::Bucket(roost_storage::files::bucket::BucketCommand::Index),
-            IndexExpiry in Retired: Command::Retired(Retired::IndexExpiry),
-            Pipelined: Command::Pipelined(Pipelined::new(Forwarded::new(9, 8, 2..7), 4, 3)),
-            ChangeAccess: records::change_access(),
-            SetLimits: Command::SetLimits { user: user("bob"), limits: Some("{}".into()) },
-            EraseReactions: records::erase_reactions(),
-            ByBackend: Command::Leave { user: user("bob"), conversation: group() }.by_backend(),
-            CreateGoverned: governance::create(),
-            Govern: governance::govern(),
-            EditVersion: governance::edit(),
-            SignIn: records::sign_in(),
-        }
-    );
+                Describe in Retired: Command::Retired(Retired::Describe {
+                    actor: Actor::Admin,
+                    conversation: group(),
+                    version: Some(3),
+                    payload: ConversationUpdate {
+                        name: Some("Lunch".into()),
+                        picture: Some("https://a/b".into()),
+                        data: Some([("color".into(), "red".into())].into()),
+                        terms: terms(),
+                    },
+                }),
+                SetRole: Command::SetRole {
+                    actor: Actor::User(user("alice")),
+                    conversation: group(),
+                    user: user("bob"),
+                    role: Role::Admin,
+                },
+                Relate: Command::Relate {
+                    user: user("alice"),
+                    other: user("bob"),
+                    payload: RelationUpdate {
+                        contact: Some(true),
+                        text: Some("hi".into()),
+                        remark: None,
+                        blocks: Some(false),
+                    },
+                },
+                Restrain: Command::Restrain {
+                    actor: Actor::Admin,
+                    conversation: group(),
+                    user: user("bob"),
+                    payload: MuteOrBan::Muted { until_ms: 1_760_000_000_000 },
+                },
+                Pin: Command::Pin { actor: Actor::Admin, conversation: group(), seq: 7, on: true },
+                Trim in Retired: Command::Retired(Retired::Trim { user: user("bob"), head: 300 }),
+                Retain: Command::Retain {
+                    actor: Actor::Admin,
+                    conversation: group(),
+                    retention: Retention::UntilDelivered { ttl_ms: 60_000 },
+                },
+                Release in Retired: Command::Retired(Retired::Release { conversation: group(), to: 300 }),
+                DeleteUser in Retired: Command::Retired(Retired::DeleteUser { user: user("bob"), keeps_messages: true }),
+                RestoreUser: Command::RestoreUser { user: user("bob") },
+                Erase in Retired: Command::Retired(Retired::Erase { user: user("bob") }),
+                ReleaseDue: Command::ReleaseDue { conversation: group(), to: 300 },
+                TrimDue: Command::TrimDue { user: user("bob"), head: 300 },
+                SetEviction: Command::SetEviction { enabled: Some(true), min_age_ms: Some(60_000) },
+                Evict: Command::Evict { version: 7, step: EvictStep::Finish },
+                EraseSteps: Command::EraseSteps { user: user("bob"), work: 300 },
+                IndexUsers in Retired: Command::Retired(Retired::IndexUsers {
+                    found: [
+                        Trace::Wrote(group()),
+                        Trace::Banned(group()),
+                        Trace::Remarked(user("alice"))
+                    ]
+                    .map(|trace| (user("bob"), trace))
+                    .into(),
+                    done: true,
+                }),
+                SetPreferences: Command::SetPreferences {
+                    user: user("bob"),
+                    conversation: group(),
+                    payload: PreferencesUpdate {
+                        notifications: Some(false),
+                        pinned: Some(true),
+                        hidden: None,
+                        unread: None,
+                        cleared_to: Some(7),
+                    },
+                },
+                If: application::send().only_if(Condition::Settings(300)),
+                SignOut in Retired: Command::Retired(Retired::SignOut { user: user("bob"), device: Some(device()), at_ms: 300 }),
+                Suspend in Retired: Command::Retired(Retired::Suspend { user: user("bob"), on: true }),
+                NotifyOfMentions: Command::NotifyOfMentions {
+                    user: user("bob"),
+                    conversation: group()
+                },
+                DeliverFull: Command::DeliverFull {
+                    id: webhook(),
+                    taken: 7,
+                    next: 300,
+                    answers: vec![answer().into()]
+                },
+                Convert: Command::Convert { conversation: group(), members: 250 },
+                ClearDeleted: Command::ClearDeleted { conversation: group(), members: 250 },
+                TrimStream: Command::TrimStream { conversation: group() },
+                ShortenCall: Command::ShortenCall { id: webhook(), next: 300, to: 7 },
+                ReadPrivately: Command::ReadPrivately {
+                    user: user("bob"),
+                    conversation: group(),
+                    seq: 41
+                },
+                BeginFile in Retired: Command::Retired(Retired::BeginFile {
+                    owner: user("bob"),
+                    upload: Box::new(files::upload()),
+                    quota: 1 << 30
+                }),
+                AddParts: files::add_parts(),
+                CancelFile: Command::CancelFile { owner: user("bob"), id: files::ID },
+                SetProfile: Command::SetProfile {
+                    user: user("bob"),
+                    profile: Bytes::from_static(b"ho"),
+                    picture: files::ID
+                },
+                EndDelivered: Command::EndDelivered { messages: vec![(group(), 300)] },
+                DropFiles: Command::DropFiles { files: vec![files::ID] },
+                Create in Retired: application::create(),
+                Amend in Retired: application::amend(),
+                Join: Command::Join { user: user("bob"), conversation: group() },
+                Report: application::report(),
+                CloseReport: Command::CloseReport(300),
+                ExpireReports: Command::ExpireReports,
+                Seen: Command::Seen(members()),
+                IndexNames in Retired: Command::Retired(Retired::IndexNames),
+                Link: application::link(),
+                Forwarded: Command::Forwarded(Forwarded::new(u64::MAX, 300, 2..7)),
+                Restored: Command::Restored(1 << 40),
+                CollectGarbage: Command::CollectGarbage,
+                LinkWithMedia: application::link_with_media(),
+                AttachMedia: application::attach_media(),
+                ExpirePushToken: application::expire_push_token(),
+                File: Command::File(roost_storage::files::FileCommand::Index),
+                EndStreaming: application::end_streaming(),
+                ReportMessage: application::report_message(),
+                PostKeepingUnread: application::post_keeping_unread(),
+                Import: Command::Import(imports::cancel()),
+                Bucket: Command::Bucket(roost_storage::files::bucket::BucketCommand::Index),
+                IndexExpiry in Retired: Command::Retired(Retired::IndexExpiry),
+                Pipelined: Command::Pipelined(Pipelined::new(Forwarded::new(9, 8, 2..7), 4, 3)),
+                ChangeAccess: records::change_access(),
+                SetLimits: Command::SetLimits { user: user("bob"), limits: Some("{}".into()) },
+                EraseReactions: records::erase_reactions(),
+                ByBackend: Command::Leave { user: user("bob"), conversation: group() }.by_backend(),
+                CreateGoverned: governance::create(),
+                Govern: governance::govern(),
+                EditVersion: governance::edit(),
+                SignIn: records::sign_in(),
+    SetKind: Command::SetKind { user: user("bob"), kind: Some(teams::GUEST) },
+    EndGuests: Command::EndGuests,
+    SetDefaultRetention: teams::default_retention(),
+    FollowDefault: Command::FollowDefault { conversation: group() },
+    SetLegalHold: teams::hold(),
+    SweepPreserved: Command::SweepPreserved,
+            }
+        );
     variants!(
         vectors,
         Condition {
@@ -345,6 +352,8 @@ fn commands(vectors: &mut Vectors) {
             WebhookDrops: MetadataKey::WebhookDrops(webhook()),
             WebhookBacklog: MetadataKey::WebhookBacklog(webhook()),
             Badge: MetadataKey::Badge(user("bob"), device(), webhook()),
+            QuietHours: MetadataKey::QuietHours(user("bob")),
+            IncomingWebhook: MetadataKey::IncomingWebhook(webhook()),
         }
     );
     variants!(
@@ -461,6 +470,7 @@ fn every_stored_or_sent_type_keeps_its_bytes() {
     imports::imports(&mut vectors);
     files::bucket(&mut vectors);
     vectors.add("Import::ContinueGoverned", &governance::import());
+    teams::values(&mut vectors);
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/codec.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {

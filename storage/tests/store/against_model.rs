@@ -11,6 +11,7 @@ mod files;
 mod application;
 mod readers;
 mod governance;
+mod teams;
 mod jobs;
 mod plan;
 mod cases;
@@ -211,6 +212,49 @@ fn the_store_matches_the_model_with_threads_reports_and_names() {
                 plan.take(Step::Check);
             }
             plan.writes_of(&kinds, 15);
+            plan.delete_all();
+        },
+    );
+}
+
+#[test]
+fn the_store_matches_the_model_with_channels_guests_and_legal_holds() {
+    use Kind::{
+        AddMembers, AddParts, BeginFile, CreateGoverned, EditVersion, EndGuests, File, Govern,
+        Join, Leave, Post, Relate, RemoveMembers, Restrain, Retain, Revise, Send,
+        SetDefaultRetention, SetKind, SetLegalHold, SetRole,
+    };
+    let members = [
+        AddMembers,
+        EndGuests,
+        Govern,
+        Govern,
+        Join,
+        Leave,
+        Relate,
+        RemoveMembers,
+        Restrain,
+        Send,
+        SetKind,
+        SetRole,
+    ];
+    let messages = [AddParts, BeginFile, EditVersion, File, Post, Post, Post, Post, Revise];
+    cases(
+        24,
+        |case| if case % 12 < 2 { rotating_medium(1 + case % 2) } else { &[Medium::Memory] },
+        |plan| {
+            plan.upgrade();
+            plan.writes_of(&[CreateGoverned, Govern], 3);
+            for job in [Job::Expiry, Job::Release, Job::Garbage] {
+                plan.writes_of(&[SetLegalHold], 1);
+                plan.writes_of(&members, 10);
+                plan.writes_of(&messages, 15);
+                plan.take(Step::Check);
+                plan.writes_of(&[CreateGoverned, Retain, SetDefaultRetention, SetLegalHold], 1);
+                plan.mix(3);
+                plan.run(job);
+                plan.take(Step::Check);
+            }
             plan.delete_all();
         },
     );

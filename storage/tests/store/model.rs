@@ -6,7 +6,9 @@
 mod batches;
 mod bucket;
 mod causes;
+mod channels;
 mod clocks;
+mod compliance;
 mod conditions;
 mod consent;
 mod creating;
@@ -175,6 +177,7 @@ pub(crate) struct Model {
     batches: batches::Batches,
     governed: governance::Governed,
     safeguards: safeguards::Safeguards,
+    pub(crate) compliance: compliance::Compliance,
 }
 
 /// One conversation in a list, as the model knows it.
@@ -231,6 +234,7 @@ impl Model {
 
     fn command(&mut self, command: Command) -> Outcome {
         self.threads.check_supported(&command)?;
+        self.check_has_channels(&command)?;
         match command {
             Command::Send { sender, target, client_id, attempt, body, content_type, ttl_ms } => {
                 let message =
@@ -264,6 +268,10 @@ impl Model {
             }
             Command::Relate { user, other, payload } => {
                 self.metadata.require_supported()?;
+                payload
+                    .contact
+                    .filter(|asks| *asks)
+                    .map_or(Ok(()), |_| self.check_reach(&user, &other))?;
                 self.check_exist([&user, &other])?;
                 self.relate(&user, &other, payload)
             }
@@ -341,7 +349,16 @@ impl Model {
                 self.remove(&actor, &conversation, members)
             }
             Command::Leave { user, conversation } => self.leave(&user, &conversation),
-            Command::DeleteConversation { conversation } => self.delete_conversation(&conversation),
+            Command::DeleteConversation { conversation } => {
+                self.check_not_under_hold(&conversation)?;
+                self.delete_conversation(&conversation)
+            }
+            Command::SetKind { user, kind } => self.set_kind(&user, kind),
+            Command::EndGuests => self.end_guests(),
+            Command::SetDefaultRetention(default) => self.set_default_retention(default),
+            Command::FollowDefault { conversation } => self.follow_default(&conversation),
+            Command::SetLegalHold { subject, note } => self.set_hold(subject, note),
+            Command::SweepPreserved => self.sweep_preserved(),
             Command::RegisterDevice { user, device, kind } => self.register(&user, &device, kind),
             Command::Acknowledge { user, device, seq } => self.acknowledge(&user, &device, seq),
             Command::Expire { conversation, first, last } => {

@@ -37,6 +37,7 @@ fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
         (node.store.view(|view| view.access(&user("bob"))).unwrap(), phone.unwrap())
     };
     let expected = Access {
+        kind: None,
         suspended_at_ms: Some(40),
         signed_out_ms: Some(10),
         device_signed_out_ms: Some(30),

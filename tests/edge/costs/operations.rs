@@ -14,7 +14,19 @@ pub(super) fn operation_cases(kind: Kind) -> Vec<Case> {
     let here = |fields| in_group(kind, fields);
     let notifies_all = |fields| here(fields).grows_with(&[Members]);
     match kind {
-        Kind::Connect | Kind::Ping | Kind::Unread => vec![constant(json!({}))],
+        Kind::Connect | Kind::Ping | Kind::Unread | Kind::QuietHours | Kind::SetQuietHours => {
+            vec![constant(json!({}))]
+        }
+        Kind::Notification => vec![here(json!({ "seq": "$seq" })).constant().given(say("bob"))],
+        // The first search after a change reads that change into the index.
+        Kind::Browse => [json!({}), json!({ "text": "ch" })]
+            .map(|fields| {
+                constant(fields)
+                    .given(set_listed(true))
+                    .given(ask(kind, json!({})))
+                    .then(set_listed(false))
+            })
+            .into(),
         Kind::Pull => ["$oldest_item", "$ended_item", "$recent_item"]
             .map(|after| constant(json!({ "after": after, "limit": PAGE })))
             .into(),
@@ -149,6 +161,11 @@ pub(super) fn operation_cases(kind: Kind) -> Vec<Case> {
 
 pub(super) fn report() -> Request {
     as_user("ann", Kind::Report, json!({ "conversation": "$group", "seq": 1, "reason": "$n" }))
+}
+
+fn set_listed(on: bool) -> Request {
+    let terms = json!({ "join": if on { "anyone" } else { "added" }, "listed": on });
+    http_with("PATCH /v1/conversations/$channel", json!({ "name": "Channel", "terms": terms }))
 }
 
 fn set_join(join: &str) -> Request {

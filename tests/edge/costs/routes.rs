@@ -31,6 +31,7 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("DELETE /v1/sign-in/bindings/{user}", "it is a sign-out, and a change of two records"),
     ("DELETE /v1/session", "it is a sign-out of one device"),
     ("POST /v1/sign-in/lists", "it reads nothing from the store"),
+    ("POST /v1/hooks/{secret}", "it reads its own record, and is then a send"),
     ("GET /v1/dev", DEV),
     ("POST /v1/dev/kill", DEV),
     ("GET /v1/backup", EVERYTHING),
@@ -43,6 +44,7 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("GET /v1/backup/parts/{name}", "it reads a part from the disk, and its own records"),
     ("GET /v1/wechat/{name}", "WeChat signs it; it reads the account's settings"),
     ("POST /v1/wechat/{name}", "WeChat signs it; it reads a link and sends a direct message"),
+    ("PUT /v1/retention", "it changes one record, and then every conversation in the background"),
     ("POST /v1/join", NODES),
     ("POST /v1/cluster/nodes", NODES),
     ("PUT /v1/cluster/nodes/{id}", NODES),
@@ -73,6 +75,7 @@ pub(super) fn all() -> Vec<Case> {
         applications,
         searches,
         imports,
+        teams,
     ];
     groups.into_iter().flat_map(|cases| cases()).collect()
 }
@@ -275,6 +278,41 @@ fn imports() -> Vec<Case> {
         http_with("POST /v1/import-lookup", lookup).constant(),
         page("/v1/conversations/$archive/export"),
     ]
+}
+
+/// Guests, incoming webhooks, retention and legal holds.
+fn teams() -> Vec<Case> {
+    let guest = http_with(
+        "PUT /v1/users/guest-of-cases/guest",
+        json!({ "until_ms": 4_000_000_000_000_u64 }),
+    );
+    let mut cases = Vec::from(with_undo(
+        guest.constant(),
+        http("DELETE /v1/users/guest-of-cases/guest").constant(),
+    ));
+    let hook = http_with(
+        "POST /v1/incoming-webhooks",
+        json!({ "conversation": "$channel", "name": "CI" }),
+    );
+    let revoke = http("DELETE /v1/incoming-webhooks/$hook");
+    cases.extend(with_undo(hook.clone().constant(), revoke.clone().constant()));
+    cases.push(http("GET /v1/incoming-webhooks").constant().given(hook).then(revoke));
+    for subject in ["users/ann", "conversations/$archive"] {
+        let (place, lift) = (
+            http_with(&format!("PUT /v1/holds/{subject}"), json!({})),
+            http(&format!("DELETE /v1/holds/{subject}")),
+        );
+        cases.extend(with_undo(place.constant(), lift.constant()));
+    }
+    let trial = json!({ "default": { "retention": { "ttl_ms": 3_600_000 } } });
+    cases.extend([
+        http("GET /v1/holds").constant(),
+        http("GET /v1/retention").constant(),
+        http("GET /v1/conversations/$archive/preserved").constant(),
+        page("/v1/users/ann/all-conversations"),
+        http_with("POST /v1/retention/dry-run", trial).grows_with(&[Conversations]),
+    ]);
+    cases
 }
 
 fn searches() -> Vec<Case> {

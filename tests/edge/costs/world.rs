@@ -207,6 +207,12 @@ impl Fixture {
         self.variables.extend(response["file"].get("id").map(|id| ("file", id.clone())));
         self.variables.extend(response["reports"][0].get("id").map(|id| ("report", id.clone())));
         self.variables.extend(response["imports"][0].get("id").map(|id| ("import", id.clone())));
+        self.variables.extend(
+            response
+                .get("id")
+                .filter(|_| response["url"].is_string())
+                .map(|id| ("hook", id.clone())),
+        );
         if let Some((_, grant)) =
             response["urls"][0].as_str().and_then(|url| url.split_once("grant="))
         {

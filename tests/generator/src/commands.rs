@@ -246,6 +246,15 @@ impl Generator {
                 Command::EraseReactions { messages, completes_index: self.rng.chance(10) }
             }
             Kind::SignIn => self.sign_in(),
+            Kind::SetKind => Command::SetKind {
+                user: self.user(),
+                kind: self.maybe(50, |this| this.user_kind(now_ms)),
+            },
+            Kind::EndGuests => Command::EndGuests,
+            Kind::SetDefaultRetention => self.default_retention(),
+            Kind::FollowDefault => Command::FollowDefault { conversation: self.conversation() },
+            Kind::SetLegalHold => self.legal_hold(),
+            Kind::SweepPreserved => Command::SweepPreserved,
             Kind::SetLimits => {
                 let limits = self.maybe(75, |this| this.text(MAX_METADATA_BYTES).into());
                 Command::SetLimits { user: self.user(), limits }

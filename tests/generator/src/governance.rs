@@ -4,7 +4,9 @@ use compact_str::CompactString;
 use roost_storage::command::{Actor, Command, Retired};
 use roost_storage::conversations::{ConversationKind, Terms};
 use roost_storage::governance::{Allowed, Governance, MAX_LABEL_BYTES, MAX_SLOW_MS, Permission};
-use roost_storage::messages::{MAX_SOURCES_BYTES, SOURCES_KEY, VersionedEdit};
+use roost_storage::messages::{
+    MAX_MENTIONS, MAX_SOURCES_BYTES, Mentioned, SOURCES_KEY, VersionedEdit,
+};
 use roost_storage::model::UserId;
 
 use crate::{Generator, Kind};
@@ -46,6 +48,7 @@ impl Generator {
                 false => this.rng.pick(&[0, 0, 1, 200, 3_000, MAX_SLOW_MS]),
             });
             it.controls.managed = self.maybe(35, |this| this.rng.chance(70));
+            self.switches(&mut it.controls);
         }
         if self.rng.chance(60) {
             it.label = self.maybe(70, Self::label);
@@ -114,6 +117,11 @@ impl Generator {
             chat.and_then(|chat| chat.versions.get(&it.end.edit.seq).cloned()).unzip();
         it.version = self.rng.pick(&[None, Some(0), Some(0), known, known, Some(u64::MAX)]);
         it.follows = self.maybe(40, |this| edit.unwrap_or_else(|| this.client_id()));
+        if self.channel_chance(25) {
+            let count = self.length(3, MAX_MENTIONS);
+            it.mentioned =
+                Some(Mentioned { users: self.mentions_of(count), all: self.rng.chance(30) });
+        }
         Command::EditVersion(Box::new(it))
     }
 }

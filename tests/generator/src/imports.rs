@@ -76,6 +76,9 @@ impl Generator {
                 Import::ReplaceProfile { user, profile: self.maybe(80, Self::profile), picture }
             }
             (2 | 3, _) if corrects => self.restriction(now_ms),
+            (7, Some((_, (source, _)))) if self.channel_chance(50) => {
+                Import::Hold { source, note: self.hold_note() }
+            }
             (4, _) if corrects => Import::Discard(self.conversation()),
             // Not a random draw, which would change the runs of the regression seeds.
             (5, Some((id, _))) if corrects => match self.known.id_counter {
@@ -136,6 +139,8 @@ impl Generator {
     fn restriction(&mut self, now_ms: u64) -> Import {
         let (mut user, at_ms) = (self.user(), self.past_ms(0, now_ms).min(now_ms));
         let restriction = match self.rng.below(6) {
+            _ if self.channel_chance(12) => Restriction::Kind(self.user_kind(now_ms)),
+            _ if self.channel_chance(12) => Restriction::Hold(self.hold_note()),
             0 => Restriction::Suspension,
             1 => Restriction::FileQuota(self.number(100_000)),
             2 => Restriction::SignOut { device: self.maybe(50, |this| this.fresh("d")), at_ms },

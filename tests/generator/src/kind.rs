@@ -138,6 +138,12 @@ kinds! {
     Govern: BackEnd, 14;
     EditVersion: User, 20;
     SignIn: BackEnd, 4;
+    SetKind: BackEnd, 4;
+    EndGuests: Node, 2;
+    SetDefaultRetention: BackEnd, 1;
+    FollowDefault: Node, 2;
+    SetLegalHold: BackEnd, 6;
+    SweepPreserved: Node, 2;
 }
 
 impl Kind {

@@ -8,7 +8,7 @@
 //! there. `tests/coverage` then checks that it takes all of its values.
 //!
 //! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `deliveries`, `files`,
-//! `application`, `governance`, `imports`, `bucket`, `burst`.
+//! `application`, `governance`, `teams`, `imports`, `bucket`, `burst`.
 
 mod rng;
 mod kind;
@@ -22,6 +22,7 @@ mod deliveries;
 mod files;
 mod application;
 mod governance;
+mod teams;
 mod imports;
 mod bucket;
 mod burst;

@@ -18,6 +18,12 @@ impl Generator {
                 _ => MetadataKey::Badge(user, device, id),
             };
         }
+        if self.channel_chance(8) {
+            let (user, id) = (self.user(), self.any_webhook());
+            return self
+                .rng
+                .pick(&[MetadataKey::QuietHours(user), MetadataKey::IncomingWebhook(id)]);
+        }
         match self.rng.below(if self.options.shared { 7 } else { 4 }) {
             0 | 1 => {
                 let (user, device) = self.device();
@@ -58,6 +64,8 @@ impl Generator {
             | MetadataKey::WebhookDrops(_)
             | MetadataKey::WebhookBacklog(_)
             | MetadataKey::Badge(..)
+            | MetadataKey::QuietHours(_)
+            | MetadataKey::IncomingWebhook(_)
             | MetadataKey::Device(..)
             | MetadataKey::Queues
             | MetadataKey::Queue(_)

@@ -200,6 +200,10 @@ impl Generator {
             thread: self.thread(&conversation),
             replies: self.replies(),
             progress: self.progress(),
+            mention_all: self.channel_chance(8),
+            alerts: Vec::from_iter(
+                (self.channel_chance(20) && self.invalid_chance(3)).then(|| self.user()),
+            ),
         }
     }
 

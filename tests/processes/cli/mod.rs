@@ -7,6 +7,7 @@ mod limits;
 mod open_files;
 mod dev;
 mod tail;
+mod team;
 mod user;
 mod names;
 mod applications;

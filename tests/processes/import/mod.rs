@@ -4,6 +4,7 @@ mod failover;
 mod governance;
 mod input;
 mod slack;
+mod slack_team;
 mod webhooks;
 
 use std::fs;

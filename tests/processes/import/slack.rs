@@ -8,6 +8,7 @@ use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
 use super::{assert_contains, column, history, list, start};
+use crate::node::Node;
 
 fn export() -> Value {
     let (root, created) = ("1600000000.000100", 1_599_000_000);
@@ -44,15 +45,20 @@ fn export() -> Value {
     })
 }
 
-#[test]
-fn every_entry_is_imported_or_accounted_for() {
-    let node = start(&[]);
+/// Writes an export's files to `slack.zip`.
+pub(super) fn save(node: &Node, files: &Value) {
     let mut zip = ZipWriter::new(File::create(node.folder.path().join("slack.zip")).unwrap());
-    for (name, content) in export().as_object().unwrap() {
+    for (name, content) in files.as_object().unwrap() {
         zip.start_file(format!("Team export/{name}"), SimpleFileOptions::default()).unwrap();
         serde_json::to_writer(&mut zip, content).unwrap();
     }
     zip.finish().unwrap();
+}
+
+#[test]
+fn every_entry_is_imported_or_accounted_for() {
+    let node = start(&[]);
+    save(&node, &export());
     assert_contains(&node.failure(&["import", "slack.zip"]), "roost import slack");
     assert_contains(&node.failure(&["import", "slack", "a"]), "is a directory");
     let output = node.lines(&["import", "slack", "slack.zip"]).join("\n");

@@ -4,9 +4,11 @@ mod terms;
 mod label;
 mod summary;
 mod field_order;
+mod browse;
 mod change;
 mod list;
 
+pub use self::browse::*;
 pub use self::change::*;
 pub use self::label::*;
 pub use self::list::*;

@@ -51,7 +51,7 @@ response! {
         /// Present, and false, if the user turned notifications off.
         #[serde(default = "yes", skip_serializing_if = "is_true")]
         notifications: plain(bool),
-        /// How many of the unread messages mention the user; absent if none does.
+        /// How many messages after `read` mention the user or all, or have the user in `alerts`; absent for none.
         mentions: number_if_set,
         /// Its picture's address.
         picture: text_if_set(schema::Picture),
@@ -90,7 +90,7 @@ response! {
         /// The backend's label for it in this user's list.
         label: text_if_set(schema::LabelText),
         /// What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`,
-        /// `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it.
+        /// `remove`, `leave`, `mute`, `set_role`, `set_terms` and `mention_all`. Nodes before 0.1.5 omit it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         may: described((Option<Vec<CompactString>>) as Vec<String>),
     }
@@ -118,7 +118,7 @@ impl ConversationSummary {
 }
 
 /// Field names, punctuation and numbers of a conversation, without its last message.
-const SUMMARY_FIELDS: usize = 940;
+const SUMMARY_FIELDS: usize = 1_040;
 
 /// One of the optional fields with a time.
 const TIME_FIELD: usize = 36;

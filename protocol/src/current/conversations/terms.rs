@@ -68,7 +68,26 @@ impl Allowed {
 }
 
 macro_rules! permissions {
-    ($($(#[$doc:meta])* $variant:ident $name:ident,)*) => {
+    (
+        $($(#[$doc:meta])* $variant:ident $name:ident,)*
+        ; $($(#[$switch_doc:meta])* $switch:ident $switch_name:ident,)*
+    ) => {
+        /// A setting of a conversation that is off until it is turned on.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum Switch {
+            $($(#[$switch_doc])* $switch,)*
+        }
+
+        impl Switch {
+            pub const ALL: &[Self] = &[$(Self::$switch,)*];
+
+            /// Its field in `terms`.
+            pub fn as_str(self) -> &'static str {
+                match self { $(Self::$switch => stringify!($switch_name),)* }
+            }
+        }
+
         /// What a conversation can allow to some of its members.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[non_exhaustive]
@@ -110,12 +129,18 @@ macro_rules! permissions {
             #[serde(default, skip_serializing_if = "Option::is_none")]
             #[cfg_attr(feature = "schema", schema(nullable = false))]
             managed: Option<bool>,
+            $(
+                $(#[$switch_doc])*
+                #[serde(default, skip_serializing_if = "Option::is_none")]
+                #[cfg_attr(feature = "schema", schema(nullable = false))]
+                $switch_name: Option<bool>,
+            )*
         }
 
         impl From<Terms> for WireTerms {
             fn from(terms: Terms) -> Self {
                 let Terms { history, join, slow_ms, managed, .. } = terms;
-                Self { $($name: terms.who(Permission::$variant),)* history, join, slow_ms, managed }
+                Self { $($name: terms.who(Permission::$variant),)* history, join, slow_ms, managed, $($switch_name: terms.switch(Switch::$switch),)* }
             }
         }
 
@@ -124,6 +149,7 @@ macro_rules! permissions {
                 let WireTerms { history, join, slow_ms, managed, .. } = wire;
                 let mut terms = Self { history, join, slow_ms, managed, ..Self::default() };
                 $(terms.set(Permission::$variant, wire.$name);)*
+                $(terms.set_switch(Switch::$switch, wire.$switch_name);)*
                 terms
             }
         }
@@ -155,6 +181,17 @@ permissions! {
     Clear clear,
     /// Who deletes the history for everybody, by setting the retention; admins by default.
     Delete delete,
+    /// Who mentions all members: by default admins in a channel, and elsewhere members.
+    MentionAll mention_all,
+    ;
+    /// Whether users find it with `browse` and read it before they join, as long as `join` is `anyone`.
+    Listed listed,
+    /// Whether it is archived: nobody writes, edits, reacts, pins, changes its description, adds or joins.
+    Archived archived,
+    /// Whether a change of its members, owner or name leaves a system message.
+    Notices notices,
+    /// Whether a reply in a thread is silent, and alerts only those who take part.
+    QuietThreads quiet_threads,
 }
 
 /// A conversation's permissions. [`Terms::who`] and [`Terms::set`] reach all of them.
@@ -177,6 +214,7 @@ pub struct Terms {
     pub managed: Option<bool>,
     /// What the first three fields cannot express, by permission.
     pub(crate) others: [Option<Allowed>; Permission::ALL.len()],
+    pub(crate) switches: [Option<bool>; Switch::ALL.len()],
 }
 
 #[cfg(feature = "schema")]
@@ -207,6 +245,21 @@ impl Terms {
         self.others[permission as usize] = who;
     }
 
+    pub fn switch(&self, switch: Switch) -> Option<bool> {
+        self.switches[switch as usize]
+    }
+
+    pub fn set_switch(&mut self, switch: Switch, on: Option<bool>) {
+        self.switches[switch as usize] = on;
+    }
+
+    /// These terms with a switch turned on.
+    #[must_use]
+    pub fn with(mut self, switch: Switch) -> Self {
+        self.set_switch(switch, Some(true));
+        self
+    }
+
     fn field(&mut self, permission: Permission) -> Option<&mut Option<Who>> {
         match permission {
             Permission::Write => Some(&mut self.write),
@@ -228,6 +281,9 @@ impl Terms {
             "anyone" => Some(Joining::Anyone),
             _ => None,
         })?;
+        for &switch in Switch::ALL {
+            terms.set_switch(switch, fields.optional_flag(switch.as_str())?);
+        }
         terms.slow_ms = fields.optional_u64("slow_ms")?;
         terms.managed = fields.optional_flag("managed")?;
         Ok(terms)

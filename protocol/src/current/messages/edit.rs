@@ -7,6 +7,7 @@ use serde::{Serialize, Serializer};
 
 use super::body::Body;
 use crate::wire::fields::{Fields, FromFields, Refusal};
+use crate::wire::limits::MAX_MENTIONS;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::serialize_fields;
@@ -34,6 +35,10 @@ pub struct Edit {
     pub follows: Option<CompactString>,
     /// Streams the message again, starting with `body`.
     pub streaming: bool,
+    /// The users whom it mentions from now on; `None` keeps them, and `mention_all`.
+    pub mentions: Option<Vec<CompactString>>,
+    /// With `mentions`: whether it mentions all members from now on.
+    pub mention_all: bool,
 }
 
 impl Serialize for Edit {
@@ -42,7 +47,7 @@ impl Serialize for Edit {
         let is_final = self.is_final.then_some(("final", true));
         serialize_fields!(self, serializer;
             conversation, seq, client_id, body(as body), interrupted(if set), is_final(as is_final), data(if set),
-            version(if set), follows(if set), streaming(if set),
+            version(if set), follows(if set), streaming(if set), mentions(if set), mention_all(if set),
         )
     }
 }
@@ -63,6 +68,11 @@ impl FromFields for Edit {
             version: f.optional_u64("version")?,
             follows: f.optional_id("follows")?,
             streaming,
+            mentions: f
+                .has("mentions")
+                .then(|| f.optional_ids("mentions", MAX_MENTIONS))
+                .transpose()?,
+            mention_all: f.flag("mention_all")?,
         })
     }
 }
@@ -99,6 +109,12 @@ struct WireEdit {
     /// Streams the message again. Its text is reset, to `body` if there is one.
     #[schema(nullable = false)]
     streaming: Option<bool>,
+    /// With a body: the users whom the message mentions from now on.
+    #[schema(nullable = false)]
+    mentions: Option<schema::Mentions>,
+    /// With `mentions`: whether it mentions all members from now on.
+    #[schema(nullable = false)]
+    mention_all: Option<bool>,
 }
 
 #[cfg(feature = "schema")]

@@ -59,6 +59,10 @@ pub struct Message {
     pub notify: bool,
     /// A number that grows with each edit; 0 before the first.
     pub version: u64,
+    /// Whether it mentions all members.
+    pub mention_all: bool,
+    /// For a silent reply in a quiet thread: the members whom it alerts.
+    pub alerts: Vec<CompactString>,
 }
 
 impl Message {
@@ -82,6 +86,8 @@ impl Message {
             || self.interrupted
             || self.notify
             || self.version > 0
+            || self.mention_all
+            || !self.alerts.is_empty()
     }
 
     /// An upper bound of its encoded length, in bytes, found without scanning its body. It may be far off.
@@ -105,14 +111,14 @@ impl Message {
     fn optional_bound(&self) -> usize {
         // Field names, punctuation and numbers, in JSON.
         const FIELDS: usize = 160;
-        const STATUS_FIELDS: usize = 205;
+        const STATUS_FIELDS: usize = 240;
         const REACTION_FIELDS: usize = 50;
         if self.is_plain() {
             return 0;
         }
         FIELDS
             + if self.has_files_or_status() { STATUS_FIELDS } else { 0 }
-            + self.mentions.iter().map(|user| text(user) + 1).sum::<usize>()
+            + self.mentions.iter().chain(&self.alerts).map(|user| text(user) + 1).sum::<usize>()
             + self.data.iter().map(|(name, value)| text(name) + text(value) + 2).sum::<usize>()
             + self.reactions.iter().map(|one| text(&one.text) + REACTION_FIELDS).sum::<usize>()
             + self.files.iter().map(Attachment::encoded_bound).sum::<usize>()
@@ -126,7 +132,7 @@ impl Serialize for Message {
             seq, sender, at_ms, body(as body), content_type(if set), client_id, expires_at_ms(if set),
             reply_to(if set), mentions(if set), data(if set), silent(if set), system(if set), edited_at_ms(if set),
             reactions(if set), files(if set), thread(if set), reply_count(if set), last_reply(if set),
-            streaming(if set), interrupted(if set), notify(if set), version(if set),
+            streaming(if set), interrupted(if set), notify(if set), version(if set), mention_all(if set), alerts(if set),
         )
     }
 }
@@ -206,6 +212,13 @@ pub(crate) struct WireMessage {
     /// A number that grows with each edit, by any amount; absent before the first.
     #[serde(default)]
     version: u64,
+    /// Whether it mentions all members.
+    #[serde(default)]
+    mention_all: bool,
+    /// For a silent reply in a quiet thread: the members who take part there, whom it alerts like a mention.
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<schema::Id>))]
+    alerts: Vec<CompactString>,
 }
 
 #[cfg(feature = "schema")]
@@ -245,6 +258,8 @@ impl TryFrom<WireMessage> for Message {
             interrupted: wire.interrupted,
             notify: wire.notify,
             version: wire.version,
+            mention_all: wire.mention_all,
+            alerts: wire.alerts,
         })
     }
 }

@@ -56,6 +56,8 @@ pub struct SendMessage {
     /// The message of the same conversation that this one replies to.
     pub reply_to: Option<u64>,
     pub mentions: Vec<CompactString>,
+    /// Whether it mentions all members.
+    pub mention_all: bool,
     /// The application's own data.
     pub data: BTreeMap<CompactString, CompactString>,
     /// Whether it neither counts as unread nor causes a notification.
@@ -83,7 +85,7 @@ impl Serialize for SendMessage {
         serialize_fields!(self, serializer;
             target(as target), client_id, body(as body), content_type(if set), ttl_ms(if set), reply_to(if set),
             mentions(if set), data(if set), silent(if set), files(if set), thread(if set), streaming(if set),
-            keep_unread(if set), system(never), notify(never),
+            keep_unread(if set), mention_all(if set), system(never), notify(never),
         )
     }
 }
@@ -108,6 +110,7 @@ impl FromFields for SendMessage {
             data: f.message_data()?.unwrap_or_default(),
             silent: f.flag("silent")?,
             keep_unread: f.flag("keep_unread")?,
+            mention_all: f.flag("mention_all")?,
             system: false,
             notify: false,
         })
@@ -158,6 +161,9 @@ struct WireSend {
     /// Has no effect: a send never marks earlier messages as read.
     #[schema(nullable = false)]
     keep_unread: Option<bool>,
+    /// Whether it mentions all members, which needs the permission of that name.
+    #[schema(nullable = false)]
+    mention_all: Option<bool>,
 }
 
 #[cfg(feature = "schema")]

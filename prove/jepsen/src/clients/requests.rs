@@ -365,7 +365,7 @@ mod tests {
     use super::*;
 
     /// The operations that members do not draw, and why.
-    const LEFT_OUT: [(Kind, &str); 10] = [
+    const LEFT_OUT: [(Kind, &str); 14] = [
         (Kind::Connect, "every session begins with it"),
         (Kind::Pull, "writers and members follow their queues"),
         (Kind::Ack, "listeners and members acknowledge what they got"),
@@ -376,6 +376,10 @@ mod tests {
         (Kind::Report, "the simulation covers it"),
         (Kind::Signal, "the simulation covers it"),
         (Kind::Readers, "the simulation covers it"),
+        (Kind::Browse, "the simulation covers it"),
+        (Kind::Notification, "the simulation covers it"),
+        (Kind::SetQuietHours, "the simulation covers it"),
+        (Kind::QuietHours, "the simulation covers it"),
     ];
 
     fn generated() -> Vec<Request> {

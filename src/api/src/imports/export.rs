@@ -32,6 +32,10 @@ pub struct ExportPage {
     pub picture: Option<ExportedFile>,
     /// Whether an import holds it.
     pub held: bool,
+    /// Whether a legal hold covers it, which may have preserved further messages.
+    #[serde(default)]
+    #[schema(required)]
+    pub under_hold: bool,
     pub messages: Vec<ExportedMessage>,
     pub members: Vec<ImportMember>,
     /// Whether there are more.
@@ -67,4 +71,55 @@ pub struct ExportedFile {
     /// The `client_id` of its thumbnail's upload.
     #[serde(default, skip_serializing_if = "is_default")]
     pub thumbnail_client_id: Option<String>,
+}
+
+/// Where a list continues.
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct PageQuery {
+    /// The previous page's `next`.
+    pub after: Option<String>,
+    /// Maximum page size.
+    #[param(value_type = Option<PageLimit>)]
+    pub limit: Option<u32>,
+}
+
+/// A page of the messages and earlier versions that a conversation has lost under a legal hold.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct PreservedPage {
+    /// It may be empty although there are more. A version may come twice, if it is deleted meanwhile.
+    pub messages: Vec<PreservedMessage>,
+    /// The next page's `after`; none on the last page.
+    #[schema(required)]
+    pub next: Option<String>,
+}
+
+/// A message as it was before it was lost.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct PreservedMessage {
+    pub message: ExportedMessage,
+    /// Its version, which grows with each edit.
+    pub version: u64,
+    pub loss: Loss,
+    /// When that was, in milliseconds since the Unix epoch.
+    pub lost_at_ms: u64,
+}
+
+/// How a message, or a version of it, was lost. `expired` is by its own lifetime or by a retention.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Loss {
+    Edited,
+    Recalled,
+    Expired,
+    UserDeleted,
+}
+
+/// A page of the conversations in which a user is or was a member, or has written.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct TakenPart {
+    pub conversations: Vec<crate::directory::ConversationEntry>,
+    /// The next page's `after`; none on the last page.
+    #[schema(required)]
+    pub next: Option<String>,
 }

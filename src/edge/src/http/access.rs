@@ -8,6 +8,7 @@ use roost_config::auth::Scope;
 
 use super::bind::bind;
 use super::route::{Route, delete, get, group, post, put};
+use roost_api::access::GUEST_PATH;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
@@ -38,6 +39,15 @@ pub(super) fn routes() -> Vec<Route> {
             .scope(Scope::Users)
             .summary("End a user's suspension")
             .ok(200, "The user may connect"),
+        put(GUEST_PATH, "setGuest", bind!(set_guest(&by, &path, Some(body))))
+            .summary("Make a user a guest, or change when its access ends")
+            .details("It stays in the conversations that it has.")
+            .ok(200, "It is a guest")
+            .errors(&[404]),
+        delete(GUEST_PATH, "endGuest", bind!(set_guest(&by, &path, None)))
+            .summary("Make a guest an ordinary user")
+            .ok(200, "It is no guest")
+            .errors(&[404]),
     ];
     group("users", routes)
 }

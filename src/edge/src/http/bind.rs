@@ -15,6 +15,7 @@ use axum::http::StatusCode;
 /// | `query` | the query parameters |
 /// | `&if_match` | the `If-Match` header |
 /// | `body` | the JSON body |
+/// | `Some(body)` | the JSON body, for a method that takes `None` from another route |
 /// | anything else | that expression |
 ///
 /// The result is sent as JSON with status 200, unless a function such as [`created`] follows the call and wraps it.
@@ -44,6 +45,9 @@ macro_rules! bind {
     };
     (@$call:tt [$($a:tt)*] $path:tt $others:tt $body:tt, body $($rest:tt)*) => {
         bind!(@$call [$($a)*, value] $path $others [$crate::http::JsonBody(value)] $($rest)*)
+    };
+    (@$call:tt [$($a:tt)*] $path:tt $others:tt $body:tt, Some(body) $($rest:tt)*) => {
+        bind!(@$call [$($a)*, Some(value)] $path $others [$crate::http::JsonBody(value)] $($rest)*)
     };
     (@$call:tt [$($a:tt)*] $path:tt $others:tt $body:tt, $value:expr $(, $($rest:tt)*)?) => {
         bind!(@$call [$($a)*, $value] $path $others $body $(, $($rest)*)?)

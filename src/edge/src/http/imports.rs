@@ -6,6 +6,7 @@ use roost_config::auth::Scope;
 use super::audit::Audit;
 use super::bind::bind;
 use super::route::{Route, delete, get, group, post};
+use roost_api::imports::{PRESERVED_PATH, TAKEN_PART_PATH};
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
@@ -32,6 +33,15 @@ pub(super) fn routes() -> Vec<Route> {
             .details("`roost export` calls this. Messages are named by their sequences.")
             .ok(200, "The page")
             .errors(&[404]),
+        get(PRESERVED_PATH, "exportPreserved", bind!(preserved(&by, &path, query)))
+            .audit(Audit::PerPath)
+            .summary("Read a page of what a conversation has lost under a legal hold")
+            .ok(200, "The page")
+            .errors(&[404]),
+        get(TAKEN_PART_PATH, "listAllConversationsOfUser", bind!(taken_part(&by, &path, query)))
+            .audit(Audit::PerPath)
+            .summary("Read a page of a user's present and former conversations")
+            .ok(200, "The page"),
     ];
     group("imports", routes)
 }

@@ -36,11 +36,13 @@ mod feed;
 mod disk;
 mod cluster;
 mod webhooks;
+mod incoming;
 mod push;
 mod wechat;
 mod filter;
 mod policies;
 mod queues;
+mod retention;
 mod authority;
 mod backup;
 mod live;
@@ -92,11 +94,13 @@ fn routes() -> Vec<Route> {
         // Operators.
         imports::routes,
         webhooks::routes,
+        incoming::routes,
         push::routes,
         wechat::routes,
         filter::routes,
         policies::routes,
         queues::routes,
+        retention::routes,
         disk::routes,
         backup::routes,
         cluster::routes,

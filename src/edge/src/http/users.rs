@@ -7,11 +7,10 @@ use axum::{Extension, Json};
 use roost_api::Deleted;
 use roost_api::queues::QUEUE_PATH;
 use roost_api::users::{
-    DEVICE_PATH, DEVICE_PUSH_PATH, DEVICES_PATH, LOGOUT_PATH, Logout, PushRegistration,
-    REQUESTS_PATH, RequestQuery, USER_CONVERSATIONS_PATH, UserRequest, UserResponse,
+    DEVICE_PATH, DEVICE_PUSH_PATH, DEVICES_PATH, LOGOUT_PATH, Logout, REQUESTS_PATH, RequestQuery,
+    USER_CONVERSATIONS_PATH, UserRequest, UserResponse,
 };
 use roost_config::auth::Scope;
-use roost_protocol::Done;
 use roost_service::Backend;
 use roost_service::requests::access;
 use roost_service::requests::backend::decode;
@@ -65,7 +64,7 @@ pub(super) fn routes() -> Vec<Route> {
             .details("It needs no token, so that a logout made offline can be completed later.")
             .ok(200, "The device is gone; `deleted` is false if it already was")
             .errors(&[403, 503]),
-        put(DEVICE_PUSH_PATH, "setPush", set_push)
+        put(DEVICE_PUSH_PATH, "setPush", bind!(set_push(&by, &path, &path, Some(body))))
             .scope(Scope::Users)
             .summary("Set how a device is notified while it is offline")
             .details(
@@ -107,15 +106,6 @@ async fn request_as_user(
             Some(format!("{name} {}", words.join(" ")).trim_end().replace('"', ""));
     }
     Ok(Json(context.request_as_user(&by, &user, request, query.as_backend).await?))
-}
-
-async fn set_push(
-    State(context): State<Arc<Context>>,
-    By(by): By<Backend>,
-    Path((user, device)): Path<(String, String)>,
-    JsonBody(push): JsonBody<PushRegistration>,
-) -> Result<Json<Done>, ApiError> {
-    Ok(Json(context.set_push(&by, &user, &device, Some(push)).await?))
 }
 
 async fn logout(

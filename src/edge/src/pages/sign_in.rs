@@ -128,7 +128,7 @@ async fn sign_in(
 }
 
 /// The address for links while none is configured: one that other machines reach, if there is one.
-fn default_url(context: &Context, headers: &HeaderMap) -> String {
+pub(crate) fn default_url(context: &Context, headers: &HeaderMap) -> String {
     let options = &context.options;
     if let Some(domain) = options.acme_domains.first() {
         let port = options.listen.port();

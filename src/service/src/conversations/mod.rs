@@ -2,6 +2,7 @@
 
 pub(crate) mod change;
 pub(crate) mod list;
+pub(crate) mod browse;
 pub(crate) mod admin;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use roost_storage::governance::{Allowed, Controls, Governance, Permission};
 
 use crate::convert::user_id;
 use crate::errors::field;
+use roost_storage::governance::Switch;
 
 /// A conversation's kind, for the store.
 pub(crate) fn conversation_kind(kind: protocol::ConversationKind) -> stored::ConversationKind {
@@ -52,6 +54,11 @@ fn permissions() -> impl Iterator<Item = (Permission, protocol::Permission)> {
     Permission::ALL.into_iter().zip(protocol::Permission::ALL.iter().copied())
 }
 
+/// Likewise for the switches.
+fn switches() -> impl Iterator<Item = (Switch, protocol::Switch)> {
+    Switch::ALL.into_iter().zip(protocol::Switch::ALL.iter().copied())
+}
+
 /// What [`terms`] leaves out, and the labels, for the store.
 pub(crate) fn governance(
     terms: protocol::Terms,
@@ -72,6 +79,7 @@ pub(crate) fn governance(
             }),
         );
     }
+    switches().for_each(|(stored, named)| controls.set_switch(stored, terms.switch(named)));
     let labels = labels.iter().map(|(user, label)| Ok((user_id(user)?, label.clone())));
     let labels = field("labels", labels.collect())?;
     Ok(Governance { controls, label: label.map(Into::into), labels })
@@ -106,6 +114,7 @@ pub(crate) fn terms_out(terms: stored::Terms, controls: &Controls) -> protocol::
         });
         terms.set(named, who.or(terms.who(named)));
     }
+    switches().for_each(|(stored, named)| terms.set_switch(named, controls.switch(stored)));
     terms
 }
 
@@ -116,6 +125,7 @@ mod tests {
     #[test]
     fn the_store_and_the_protocol_list_the_same_permissions() {
         assert_eq!(Permission::ALL.len(), protocol::Permission::ALL.len());
+        assert_eq!(Switch::ALL.len(), protocol::Switch::ALL.len());
         for (stored, named) in permissions() {
             assert_eq!(format!("{stored:?}"), format!("{named:?}"));
         }

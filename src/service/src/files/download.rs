@@ -24,7 +24,7 @@ use super::{acting_user, attachment_out, bucket_unavailable, file_error, no_file
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, field};
 use crate::limits::SMALL_TRANSFER_BYTES;
-use crate::policies::{may_read_profile, stored_in};
+use crate::policies::{may_read_profile, policies_for};
 use crate::{Authenticated, Service};
 
 /// The number of leading bytes used to detect a file's format.
@@ -80,7 +80,7 @@ impl DownloadRequest {
     pub(super) fn find(&self, view: &View<'_>, now_ms: u64) -> Result<Option<FileRecord>, Fault> {
         let Self { reader, id, holder, is_thumbnail } = self;
         if let (Some(reader), Some(Holder::Profile(owner))) = (reader, holder)
-            && !may_read_profile(view, stored_in(view)?.profile_readers, reader, owner)?
+            && !may_read_profile(view, policies_for(view, reader)?.profile_readers, reader, owner)?
         {
             return Ok(None);
         }

@@ -34,7 +34,9 @@ use super::follow::QueueSubscribers;
 use super::links::Watches;
 use super::notifier::{GREW, Notifier, POLL, REMOVED, REPLACED, STATE_REPLACED, STOPPED};
 use super::waves::{MIN_SIMULATED_WAVE, MIN_WAVE, Waves};
+use crate::conversations::browse;
 use crate::memory::Memory;
+use crate::names;
 use crate::policies;
 use crate::presence::last_seen::PendingLastSeen;
 use crate::presence::{Presence, typing};
@@ -99,7 +101,8 @@ pub struct Hub {
     pub(crate) pending_last_seen: PendingLastSeen,
     pub(crate) live: Live,
     pub(crate) profiles: ProfileWatches,
-    pub(crate) people: crate::people::Index,
+    pub(crate) people: names::Index,
+    pub(crate) listed: names::Index,
     pub(crate) links: crate::admin::Links,
     pub wechat_watches: Watches,
     pub(crate) usage: Arc<crate::usage::Counts>,
@@ -131,7 +134,11 @@ impl Hub {
             pending_last_seen: PendingLastSeen::default(),
             live: Live::within(&memory.streaming),
             profiles: ProfileWatches::default(),
-            people: crate::people::Index::within(budget.of(roost_config::Share::People)),
+            people: names::Index::new(
+                crate::people::SOURCE,
+                budget.of(roost_config::Share::People) / 8 * 7,
+            ),
+            listed: names::Index::new(browse::SOURCE, budget.of(roost_config::Share::People) / 8),
             links: crate::admin::Links::default(),
             wechat_watches: Watches::default(),
             usage: Arc::default(),
@@ -346,7 +353,10 @@ impl Observer for Hub {
         for effect in effects {
             match effect {
                 Effect::Noted { about: MetadataKey::Setting(_) } => self.settings.send_replace(()),
-                Effect::Noted { about: MetadataKey::User(user) } => self.people.changed(user),
+                Effect::Noted { about: MetadataKey::User(user) } => {
+                    self.people.changed(user.as_str());
+                }
+                Effect::Listed { conversation } => self.listed.changed(conversation.as_str()),
                 _ => {}
             }
         }
@@ -392,6 +402,7 @@ impl Observer for Hub {
                 Effect::Noted { about: MetadataKey::User(user) } => self.profiles.changed(user),
                 Effect::CursorMoved { .. }
                 | Effect::Linked { .. }
+                | Effect::Listed { .. }
                 | Effect::Noted { .. }
                 | Effect::FileChanged { .. }
                 | Effect::MessagesChanged { .. } => {}
@@ -412,6 +423,7 @@ impl Observer for Hub {
         self.wechat_watches.state_replaced();
         self.profiles.all_changed();
         self.people.all_changed();
+        self.listed.all_changed();
         self.presence.rechecks.add_all();
         self.settings.send_replace(());
     }

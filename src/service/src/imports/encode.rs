@@ -23,6 +23,7 @@ use crate::messages::message_body;
 use crate::messages::send::tone;
 use crate::profiles::stored::encode_profile;
 use crate::{files, members, retention};
+use roost_storage::users::UserKind;
 
 pub(super) fn users<T: FromIterator<UserId>>(name: &str, ids: &[String]) -> Result<T, ErrorBody> {
     field(name, ids.iter().map(|id| user_id(id)).collect())
@@ -44,6 +45,10 @@ pub(super) fn user(
         restrictions.push(Restriction::SignOut { device: Some(device_id(device)?), at_ms });
     }
     restrictions.extend(it.suspended.then_some(Restriction::Suspension));
+    restrictions.extend(it.legal_hold.as_ref().map(|note| Restriction::Hold(note.into())));
+    let is_guest = it.guest || it.guest_until_ms.is_some();
+    let kind = is_guest.then_some(UserKind::Guest { until_ms: it.guest_until_ms });
+    restrictions.extend(kind.or(it.bot.then_some(UserKind::Bot)).map(Restriction::Kind));
     restrictions.extend(it.file_quota.map(Restriction::FileQuota));
     if let Some(account) = &it.account {
         let account = u128::from_str_radix(account, 16).ok().filter(|_| account.len() == 32);
@@ -110,6 +115,9 @@ pub(super) fn part(source: &Source, mut part: ImportPart) -> Result<Vec<Import>,
     }));
     let outline = field("outline", hash(&part.outline))?;
     let governance = governance_of(&part)?;
+    // Before the description, whose retention may delete messages.
+    let note = part.description.as_ref().and_then(|it| it.legal_hold.as_ref());
+    steps.extend(note.map(|note| Import::Hold { source: source.clone(), note: note.into() }));
     let mut push_step = |at, step, mut details: Details| {
         let source = source.clone();
         details.outline = outline;
@@ -189,6 +197,7 @@ fn message(it: ImportMessage) -> Result<ImportedMessage, ErrorBody> {
     message.extras = Extras {
         reply_to: it.reply_to,
         mentions: users("mentions", &it.mentions)?,
+        mention_all: it.mention_all,
         data: it.data,
         tone: tone(it.system, it.notify, it.silent),
         files: files::parse_refs(&files)?,

@@ -27,6 +27,7 @@ use crate::messages::message_out;
 use crate::reads::{page_limit, shown_ms};
 use crate::retention::retention_out;
 use crate::{Backend, Service};
+use roost_storage::legal_holds::HoldSubject;
 
 /// Messages that are read at a time.
 const BATCH_SIZE: usize = 50;
@@ -65,15 +66,15 @@ impl Service {
     }
 }
 
-struct Export<'a, 'b> {
-    view: &'a View<'b>,
-    id: ConversationId,
-    record: ConversationRecord,
-    limit: usize,
+pub(super) struct Export<'a, 'b> {
+    pub(super) view: &'a View<'b>,
+    pub(super) id: ConversationId,
+    pub(super) record: ConversationRecord,
+    pub(super) limit: usize,
     /// Whether to export former members and join positions. Opt-in, because older clients would
     /// mistake former members for current ones.
-    has_restrictions: bool,
-    now_ms: u64,
+    pub(super) has_restrictions: bool,
+    pub(super) now_ms: u64,
 }
 
 impl Export<'_, '_> {
@@ -93,11 +94,13 @@ impl Export<'_, '_> {
                 picture: details.picture.map(Into::into),
                 data: details.data,
                 terms: terms_out(record.terms, &view.controls(id)?),
+                legal_hold: super::hold_on(view, &HoldSubject::Conversation(id.clone()))?,
                 label: view.shared_label(id)?.map(Into::into),
                 retention: retention_out(record.retention),
                 pins: details.pinned,
                 banned: view.banned(id)?.iter().map(UserId::to_string).collect(),
             },
+            under_hold: view.is_under_hold(id)?,
             held: view.import(id)?.is_some_and(|import| import.stage == Stage::Held),
             ..Default::default()
         })
@@ -132,7 +135,7 @@ impl Export<'_, '_> {
         Ok(true)
     }
 
-    fn message(&self, stored: Message) -> Result<ExportedMessage, Fault> {
+    pub(super) fn message(&self, stored: Message) -> Result<ExportedMessage, Fault> {
         let files = stored.files().iter().filter_map(|it| file(self.view, it.id).transpose());
         let (files, reactions) = (files.collect::<Result<Vec<_>, _>>()?, self.reactions(&stored)?);
         let (is_final, has_removed_files) =
@@ -150,6 +153,7 @@ impl Export<'_, '_> {
             reply_to: it.reply_to,
             thread: it.thread,
             mentions: it.mentions.into_iter().map(Into::into).collect(),
+            mention_all: it.mention_all,
             data: it.data,
             silent: it.silent,
             system: it.system,

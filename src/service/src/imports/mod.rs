@@ -3,6 +3,7 @@
 
 mod encode;
 mod export;
+mod preserved;
 
 use std::collections::BTreeSet;
 
@@ -33,6 +34,8 @@ use crate::reads::page_limit;
 use crate::requests::shares::{Charge, Sender};
 use crate::requests::submit::{Failure, Started};
 use crate::{Admin, Service};
+use roost_storage::legal_holds::HoldSubject;
+use roost_storage::users::UserKind;
 
 impl Service {
     /// Submits the request's steps to the log in order, and returns each conversation's import
@@ -206,6 +209,7 @@ fn subject(step: &Import) -> String {
         Import::Discard(id) | Import::DiscardIf { id, .. } => id.to_string(),
         Import::Relation { user, other, .. } => format!("{user}, {other}"),
         Import::Begin(source)
+        | Import::Hold { source, .. }
         | Import::Adopt(source)
         | Import::AdoptUnchanged { source, .. }
         | Import::ContinueWith { source, .. }
@@ -310,6 +314,11 @@ fn listed_state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fau
     Ok(found)
 }
 
+/// The note of the legal hold on a user or a conversation, if there is one.
+fn hold_on(view: &View<'_>, subject: &HoldSubject) -> Result<Option<String>, Fault> {
+    Ok(view.legal_holds()?.remove(subject).map(|hold| hold.note.into()))
+}
+
 fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFacts, Fault> {
     let profile = view.metadata(&MetadataKey::User(user.clone()))?;
     let profile = profile.and_then(|record| decode_profile(&record)).unwrap_or_default();
@@ -350,6 +359,10 @@ fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFa
                 .map(|it| format!("{it:032x}")),
             deleted_at_ms: deletion.map(|it| it.at_ms),
             stand_in,
+            guest: access.is_guest(),
+            guest_until_ms: access.ends_ms(),
+            bot: access.kind == Some(UserKind::Bot),
+            legal_hold: hold_on(view, &HoldSubject::User(user.clone()))?,
         },
         picture: export::picture(view, profile.picture.as_deref())?,
         profile,

@@ -10,7 +10,10 @@ use roost_storage::messages::{
 };
 use serde_json::{Value, json};
 
+use roost_storage::messages::Mentioned;
+
 use super::{body_field, message_body};
+use crate::convert::user_ids;
 use crate::convert::{client_id, conversation_id};
 use crate::errors::{bad_request, error};
 use crate::filter::question::Content;
@@ -27,7 +30,10 @@ impl Write for Edit {
         if self.follows.is_some() && self.version.is_none() {
             return Err(bad_request("`follows` needs `version`"));
         }
-        if !self.streaming && self.version.is_none() {
+        if self.mention_all && self.mentions.is_none() {
+            return Err(bad_request("`mention_all` needs `mentions`"));
+        }
+        if !self.streaming && self.version.is_none() && self.mentions.is_none() {
             return Ok(command);
         }
         let Some(end) = as_amendment(&command) else { return Ok(command) };
@@ -35,6 +41,8 @@ impl Write for Edit {
         edit.version = self.version;
         edit.follows = self.follows.as_deref().map(client_id).transpose()?;
         edit.restarts = self.streaming;
+        let users = self.mentions.as_deref().map(user_ids).transpose()?;
+        edit.mentioned = users.map(|users| Mentioned { users, all: self.mention_all });
         Ok(Command::EditVersion(Box::new(edit)))
     }
 }

@@ -12,7 +12,7 @@ use super::message_for_reader;
 use crate::convert::conversation_id;
 use crate::errors::bad_request;
 use crate::reads::paging::{BATCH_SIZE, PageSpace};
-use crate::reads::{Reads, check_reader, page_limit, shown_ms};
+use crate::reads::{Reads, check_viewer, page_limit, shown_ms};
 use crate::requests::query::{Query, Reader};
 use crate::{Backend, Service};
 
@@ -57,7 +57,7 @@ impl Reads {
         };
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
-        let found = self.view(move |view| match check_reader(view, &id, reader.as_ref())? {
+        let found = self.view(move |view| match check_viewer(view, &id, reader.as_ref())? {
             Ok(()) => {
                 history_page(view, clock_ms, reader.as_ref(), (&id, history.thread), range, limit)
                     .map(Ok)

@@ -34,6 +34,8 @@ pub(crate) fn message_out(stored: roost_storage::messages::Message) -> Message {
         let MessageDetails { extras, edited_at_ms, reactions } = *optional;
         message.reply_to = extras.reply_to;
         message.mentions = extras.mentions.into_iter().map(Into::into).collect();
+        message.mention_all = extras.mention_all;
+        message.alerts = extras.alerts.into_iter().map(Into::into).collect();
         message.data = extras.data;
         message.silent = extras.tone == Tone::Silent;
         message.system = matches!(extras.tone, Tone::System | Tone::Notice);

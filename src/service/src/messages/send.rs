@@ -17,6 +17,7 @@ use crate::limits::{check_bytes, check_count, check_message_data, check_text};
 use crate::requests::write::{Encoder, Write};
 use crate::retention::check_ttl;
 use crate::{Backend, Service, files};
+use roost_storage::messages::SYSTEM_SENDER;
 
 /// Validates a send, and converts it to the store's types.
 pub fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
@@ -44,6 +45,7 @@ pub fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
     let extras = Extras {
         reply_to: send.reply_to,
         mentions: field("mentions", user_ids(&send.mentions))?,
+        mention_all: send.mention_all,
         data: send.data.clone(),
         tone: tone(send.system, send.notify, send.silent),
         files,
@@ -113,6 +115,7 @@ impl Content for SendMessage {
             "client_id": self.client_id, target.0: target.1, body_key: body, "content_type": self.content_type,
             "ttl_ms": self.ttl_ms, "thread": self.thread, "reply_to": self.reply_to,
             "mentions": (!self.mentions.is_empty()).then_some(&self.mentions),
+            "mention_all": self.mention_all.then_some(true),
             "data": (!self.data.is_empty()).then_some(&self.data),
             "streaming": self.streaming.then_some(true),
             "silent": (self.silent && !self.system).then_some(true),
@@ -124,9 +127,6 @@ impl Content for SendMessage {
         &self.files
     }
 }
-
-/// The sender of a system message that names none.
-const SYSTEM_SENDER: &str = "system";
 
 impl Service {
     /// Sends a message on behalf of a member, or a system message in any name.
@@ -153,6 +153,7 @@ impl Service {
             ttl_ms: request.ttl_ms,
             reply_to: request.reply_to,
             mentions: request.mentions,
+            mention_all: request.mention_all,
             data: request.data,
             silent: request.silent,
             files: request.files,

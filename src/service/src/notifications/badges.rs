@@ -179,7 +179,7 @@ fn updates(
     now_ms: u64,
 ) -> Result<Vec<Update>, Fault> {
     let records = view.badges(user, hook)?;
-    if records.is_empty() || view.access(user)?.suspended_at_ms.is_some() {
+    if records.is_empty() || view.access(user)?.is_locked_out(view.shown_ms()) {
         return Ok(Vec::new());
     }
     let (badge, tail) = (view.unread_in_all(user, now_ms)?, view.queue_bounds(user)?.tail);

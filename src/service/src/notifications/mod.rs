@@ -1,6 +1,8 @@
-//! Push notifications: devices' tokens with their [`access`], members' preferences, each notification's content ([`push`], [`badges`]), its
+//! Push notifications: devices' tokens with their [`access`], members' preferences and [`quiet_hours`], whom a message notifies ([`rule`]), each notification's content ([`push`], [`badges`]), its
 //! time ([`scan`], [`grace`]), and its delivery by webhooks ([`notify`]) or the built-in [`senders`].
 
+mod rule;
+mod quiet_hours;
 pub mod push;
 pub mod access;
 pub mod scan;

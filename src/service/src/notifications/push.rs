@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use super::rule;
 use crate::conversations::conversation_kind_out;
 use crate::policies::{Policies, PushTokens};
 use crate::profiles::stored::decode_profile;
@@ -157,10 +158,10 @@ fn due_ms(message: &Message) -> u64 {
 fn notifies(event: &ItemContent) -> bool {
     match event {
         ItemContent::Message { message, .. } => {
-            message.counts() && message.progress() == Progress::Whole
+            message.notifies() && message.progress() == Progress::Whole
         }
         ItemContent::Finished { message, .. } => {
-            message.counts()
+            message.notifies()
                 && !(matches!(message.progress(), Progress::Interrupted { .. })
                     && message.body.is_empty()
                     && message.files().is_empty())
@@ -212,7 +213,7 @@ pub(crate) fn notices_for_event(
 ) -> Result<Notices, Fault> {
     let Some(item) = event(view, seq, now_ms)? else { return Ok(Notices::default()) };
     let id = source.event_id(seq);
-    let mut context = EventContext { view, id: &id, style, notices: Notices::default() };
+    let mut context = EventContext { view, id: &id, style, now_ms, notices: Notices::default() };
     let is_skipped = style.skips_large && is_large(view, &item.content);
     context.notices.is_large = is_skipped;
     let notifies = notifies(&item.content);
@@ -263,7 +264,7 @@ pub(crate) fn notices_for_user(
     now_ms: u64,
 ) -> Result<Vec<Notice>, Fault> {
     let id = source.event_id(seq);
-    let mut context = EventContext { view, id: &id, style, notices: Notices::default() };
+    let mut context = EventContext { view, id: &id, style, now_ms, notices: Notices::default() };
     if let Some(
         ItemContent::Message { conversation, message }
         | ItemContent::Finished { conversation, message },
@@ -285,6 +286,7 @@ struct EventContext<'a> {
     view: &'a View<'a>,
     id: &'a str,
     style: Style,
+    now_ms: u64,
     notices: Notices,
 }
 
@@ -336,24 +338,16 @@ impl EventContext<'_> {
             }
         }
         let was_streaming = message.progress() != Progress::Whole;
-        let mentions = message.more.as_ref().map_or(&[][..], |more| &more.extras.mentions);
-        let first = self.notices.found.len();
+        let (first, now_ms) = (self.notices.found.len(), self.now_ms);
         for (user, is_quiet) in members {
-            let is_mentioned = mentions.contains(&user);
-            if user == message.sender
-                || is_quiet && !(is_mentioned && view.mentions_only(conversation, &user)?)
-            {
+            if !rule::is_addressed(view, (conversation, message), (&user, is_quiet))? {
                 continue;
             }
             if style.context {
-                fields["mentioned"] = is_mentioned.into();
+                fields["mentioned"] = message.calls(&user).into();
             }
-            let is_wanted = || {
-                Ok(view.read_up_to(&user, conversation)?.is_some_and(|read| read < seq)
-                    && view.first_for(conversation, &record, &user)? <= seq
-                    && view.access(&user)?.suspended_at_ms.is_none()
-                    && !view.relation(&user, &message.sender)?.blocks)
-            };
+            let is_wanted =
+                || rule::is_wanted(view, (conversation, &record), message, &user, now_ms);
             if self.notify_devices(&user, (conversation, seq, was_streaming), &fields, is_wanted)? {
                 self.notices.badge_checks.extend(message.expires_at_ms.map(|ms| (user, ms)));
             }

@@ -27,6 +27,7 @@ use crate::Service;
 use crate::conversations::change::details;
 use crate::convert::{conversation_id, user_id, user_ids};
 use crate::errors::{error, submit_error};
+use roost_api::policies::GroupVisibility;
 
 pub(crate) use roost_api::policies::{PolicySet as Policies, PushTokens, Recipients, Whom};
 
@@ -40,6 +41,21 @@ pub(crate) fn metadata_key() -> MetadataKey {
 /// The policies, by the same state as the records that they govern.
 pub(crate) fn stored_in(view: &View<'_>) -> Result<Policies, Fault> {
     Ok(stored::decode(view.metadata(&metadata_key())?.as_ref()))
+}
+
+/// The policies for one user's reads. A guest sees only its own conversations and their members; `apply` restricts its writes.
+pub(crate) fn policies_for(view: &View<'_>, user: &UserId) -> Result<Policies, Fault> {
+    let mut policies = stored_in(view)?;
+    policies.profile_readers = audience_of(view, user, policies.profile_readers)?;
+    if view.access(user)?.is_guest() {
+        policies.group_visibility = GroupVisibility::Members;
+    }
+    Ok(policies)
+}
+
+/// Whom a user sees under a policy.
+pub(crate) fn audience_of(view: &View<'_>, user: &UserId, policy: Whom) -> Result<Whom, Fault> {
+    Ok(if policy == Whom::Anyone && view.access(user)?.is_guest() { Whom::Shared } else { policy })
 }
 
 /// The `policy` column of the table of operations, with the request that it governs.
@@ -266,6 +282,7 @@ pub(crate) async fn visible(
 ) -> Result<Vec<UserId>, ErrorBody> {
     let user = user.clone();
     let seen = service.reads.view(move |view| {
+        let audience = audience_of(view, &user, audience)?;
         let mut seen = Vec::with_capacity(others.len());
         for other in others {
             if view.relation(&other, &user)?.blocks {

@@ -1,4 +1,4 @@
-//! Every per-user rate: those that the policies set, and the fixed ones for signals, searches, sign-ins and the filter.
+//! Every per-user rate: those that the policies set, and the fixed ones for signals, searches, sign-ins, incoming webhooks and the filter.
 //!
 //! Each node counts by itself, in memory. So a user who uses all nodes gets each allowance once at each.
 
@@ -13,8 +13,8 @@ use tokio::time::Instant;
 
 use crate::errors::{error, limit_reached};
 use crate::limits::{
-    DEVICE_LINKS_PER_MINUTE, FILTERED_PIECES_PER_SECOND, SEARCHES_PER_MINUTE, SIGN_INS_PER_MINUTE,
-    SIGNALS_PER_MINUTE,
+    DEVICE_LINKS_PER_MINUTE, FILTERED_PIECES_PER_SECOND, HOOK_BYTES_PER_DAY, HOOK_POSTS_PER_MINUTE,
+    SEARCHES_PER_MINUTE, SIGN_INS_PER_MINUTE, SIGNALS_PER_MINUTE,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -48,6 +48,8 @@ pub enum Allowance {
     SignIns,
     DeviceLinks,
     FilteredPieces,
+    HookPosts,
+    HookBytes,
     Bytes,
     FileBytes,
     Conversations,
@@ -81,6 +83,8 @@ impl Allowance {
             Self::FilteredPieces => {
                 ("pieces", Rate::at_once(FILTERED_PIECES_PER_SECOND.into(), Duration::from_secs(1)))
             }
+            Self::HookPosts => ("posts", Rate::at_once(HOOK_POSTS_PER_MINUTE.into(), MINUTE)),
+            Self::HookBytes => ("posted bytes", Rate::per_day(HOOK_BYTES_PER_DAY)),
             Self::Bytes => policy!(user_bytes_per_day, Rate::per_day),
             Self::FileBytes => policy!(user_file_bytes_per_day, Rate::per_day),
             Self::Conversations => policy!(user_conversations_per_day, Rate::per_day),

@@ -92,7 +92,7 @@ async fn recheck(service: &Service, waiting: Waiting, checked: Whom) -> Result<W
         for notifier in all {
             check(service, policy, &notifier, notifier.mail.watched()).await?;
         }
-    } else if policy != Whom::Anyone {
+    } else {
         for user in &waiting.users {
             let watchers = presence.state.lock().watches.watchers_of(user).to_vec();
             for notifier in watchers {

@@ -17,15 +17,31 @@ use roost_storage::store::MetadataKey;
 use serde_json::{Value, json};
 
 use self::stored::{decode_profile, encode_profile};
+use roost_storage::Fault;
+use roost_storage::store::View;
+use roost_storage::users::UserKind;
+
 use crate::convert::user_ids;
 use crate::errors::error;
 use crate::filter::question::Content;
 use crate::limits::{PROFILES_THAT_FIT, check_count};
+use crate::policies::audience_of;
 use crate::policies::{may_read_profile, stored_in};
 use crate::providers;
 use crate::reads::Reads;
 use crate::requests::query::{Query, Reader};
 use crate::requests::write::{Encoder, Write};
+
+/// A user's profile with its kind; `None` if it has neither.
+pub(crate) fn shown(view: &View<'_>, user: &UserId) -> Result<Option<Profile>, Fault> {
+    let stored =
+        view.metadata(&MetadataKey::User(user.clone()))?.and_then(|it| decode_profile(&it));
+    let kind = view.access(user)?.kind.map(|kind| match kind {
+        UserKind::Guest { .. } => roost_protocol::UserKind::Guest,
+        UserKind::Bot => roost_protocol::UserKind::Bot,
+    });
+    Ok(stored.or(kind.map(|_| Profile::default())).map(|it| build!(Profile { kind, ..it })))
+}
 
 impl Write for Profile {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
@@ -83,17 +99,19 @@ impl Reads {
         users: Vec<UserId>,
     ) -> Result<(Profiles, Vec<UserId>), ErrorBody> {
         let found = self.view(move |view| {
-            let audience = stored_in(view)?.profile_readers;
+            let policy = stored_in(view)?.profile_readers;
+            let audience =
+                reader.as_ref().map_or(Ok(policy), |it| audience_of(view, it, policy))?;
             let mut found = BTreeMap::<CompactString, _>::new();
             let mut hidden = Vec::new();
             for user in users {
                 // The record first: whoever sees a change also sees the block that preceded it.
-                let record = view.metadata(&MetadataKey::User(user.clone()))?;
+                let profile = shown(view, &user)?;
                 if let Some(reader) = &reader
                     && !may_read_profile(view, audience, reader, &user)?
                 {
                     hidden.push(user);
-                } else if let Some(profile) = record.and_then(|record| decode_profile(&record)) {
+                } else if let Some(profile) = profile {
                     found.insert(user.into(), profile);
                 }
             }

@@ -20,6 +20,8 @@ const PACKED: char = '\u{1}';
 /// the length of the keys, the length of the values, their count, and their bytes. There can be over 1,000 entries, but
 /// fewer than 200 sizes.
 pub(crate) fn encode_profile(profile: &Profile) -> Bytes {
+    // The kind is part of the user's access.
+    let profile = &roost_protocol::build!(Profile { kind: None, ..profile.clone() });
     let json = serde_json::to_vec(profile).expect("a profile has only text keys");
     if json.len() <= MAX_METADATA_BYTES {
         return json.into();

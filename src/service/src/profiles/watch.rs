@@ -12,14 +12,13 @@ use parking_lot::Mutex;
 use roost_cluster::jobs::{self};
 use roost_protocol::{ErrorBody, ErrorCode, ProfilePush, Push};
 use roost_storage::model::UserId;
-use roost_storage::store::MetadataKey;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::stored::decode_profile;
 use crate::Service;
 use crate::errors::error;
 use crate::hub::notifier::Notifier;
+use crate::policies::audience_of;
 use crate::policies::{may_read_profile, stored_in};
 use crate::presence::MAX_WATCHED;
 use crate::requests::query::Reader;
@@ -181,17 +180,16 @@ async fn push(service: &Service, batch: &[Watch]) -> Result<(), ErrorBody> {
         let mut pushes: HashMap<UserId, Arc<Push>> = HashMap::new();
         for ((user, _), _) in &readers {
             if !pushes.contains_key(user) {
-                let record = view.metadata(&MetadataKey::User(user.clone()))?;
                 let mut push = ProfilePush::default();
                 push.user = user.clone().into();
-                push.profile =
-                    record.and_then(|record| decode_profile(&record)).unwrap_or_default();
+                push.profile = super::shown(view, user)?.unwrap_or_default();
                 pushes.insert(user.clone(), Arc::new(Push::Profile(push)));
             }
         }
         // After the profiles: whoever sees a change also sees the policy and the block that preceded it.
-        let audience = stored_in(view)?.profile_readers;
+        let policies = stored_in(view)?;
         let decide = |(watch, reader): (Watch, UserId)| {
+            let audience = audience_of(view, &reader, policies.profile_readers)?;
             let is_visible = may_read_profile(view, audience, &reader, &watch.0)?;
             Ok((pushes.get(&watch.0).filter(|_| is_visible).cloned(), watch))
         };

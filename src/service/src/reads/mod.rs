@@ -204,6 +204,18 @@ pub(crate) fn check_reader(
     }
 }
 
+/// Like [`check_reader`], for the messages, which a listed conversation also shows to others.
+pub(crate) fn check_viewer(
+    view: &View<'_>,
+    id: &ConversationId,
+    reader: Option<&UserId>,
+) -> Result<Result<(), ErrorBody>, Fault> {
+    Ok(match (check_reader(view, id, reader)?, reader) {
+        (Err(_), Some(reader)) if view.may_read(reader, id)? => Ok(()),
+        (checked, _) => checked,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -52,15 +52,15 @@ rows! {
     // An edit ends every streamed reply.
     Some(Scope::Send), PerPath, |it| Some(&it.conversation) => Edit;
     Some(Scope::Send), Always, |it| Some(&it.conversation) => Recall;
-    Some(Scope::Read), Never, |_| None => Unread;
+    Some(Scope::Read), Never, |_| None => Unread QueryQuietHours Notification;
     Some(Scope::Read), Never, |it| Some(&it.conversation) => Partial;
-    Some(Scope::Read), PerPath, |_| None => Pull Conversations QueryPresence QueryProfiles Relations;
+    Some(Scope::Read), PerPath, |_| None => Pull Browse Conversations QueryPresence QueryProfiles Relations;
     Some(Scope::Read), PerPath, |it| Some(&it.conversation) => History Members OneConversation Reactions Readers;
     Some(Scope::Read), PerPath, |it| it.conversation.as_deref() => Search;
     Some(Scope::Conversations), Always, |_| None => CreateConversation;
     Some(Scope::Conversations), Always, |it| Some(&it.conversation) =>
         AddMembers RemoveMembers Leave Join ChangeConversation SetRetention SetRole Mute Ban Pin Arrange SetNotifications;
-    Some(Scope::Users), Always, |_| None => Profile SetPush SetRelation;
+    Some(Scope::Users), Always, |_| None => Profile SetPush SetRelation QuietHours;
     Some(Scope::Reports), Always, |it| it.conversation.as_deref() => Report;
 }
 

@@ -12,7 +12,7 @@ use roost_storage::model::{ConversationId, UserId};
 
 use super::submit::Failure;
 use crate::errors::error;
-use crate::policies::stored_in;
+use crate::policies::policies_for;
 use crate::{Service, providers};
 
 /// The failure that a user may see for a write that names a conversation.
@@ -67,7 +67,7 @@ async fn replacement(
     let may_know = service.reads.read_inline(|view| {
         let is_group =
             view.conversation(&id)?.is_some_and(|it| it.kind != ConversationKind::Direct);
-        Ok(is_group && stored_in(view)?.group_visibility == GroupVisibility::Anyone
+        Ok(is_group && policies_for(view, user)?.group_visibility == GroupVisibility::Anyone
             || view.role_of(user, &id)?.is_some())
     });
     match may_know {

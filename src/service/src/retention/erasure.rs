@@ -22,6 +22,11 @@ impl Service {
         (status.running, status.overdue) = (own.is_running, own.is_overdue);
         status.waiting_for = own.wait.map(|it| describe(it).to_owned());
         status.next_pass_ms = own.next_pass_ms;
+        let kept = |view: &roost_storage::store::View<'_>| {
+            Ok((view.legal_holds()?.len() as u64, view.preserved_count()?))
+        };
+        // The store cannot be read during a rebuild, which is part of an erasure.
+        (status.holds, status.preserved) = self.reads.read_inline(kept).unwrap_or_default();
         Ok(status)
     }
 

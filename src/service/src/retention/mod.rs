@@ -1,5 +1,7 @@
-//! Message retention: conversation settings, queue limits and eviction.
+//! Message retention: conversation settings, the default, legal holds, queue limits and eviction.
 
+mod default;
+mod holds;
 pub(crate) mod erasure;
 pub(crate) mod eviction;
 pub(crate) mod queue_limits;

@@ -24,7 +24,7 @@ use crate::errors::{bad_request, error, fault, field};
 use crate::limits::check_bytes;
 use crate::messages::message_for_reader;
 use crate::policies::rates::Allowance;
-use crate::reads::{blocking_task_error, check_reader, shown_ms};
+use crate::reads::{blocking_task_error, check_viewer, shown_ms};
 use crate::requests::query::{self, Reader};
 
 impl query::Query for Search {
@@ -70,7 +70,7 @@ pub(crate) async fn search(
     service.reads.catch_up(params.applied, deadline).await?;
     check_enabled(service).await?;
     if let Some(id) = &request.conversation {
-        service.reads.read_inline(|view| check_reader(view, id, request.reader.as_ref()))??;
+        service.reads.read_inline(|view| check_viewer(view, id, request.reader.as_ref()))??;
     }
     let index_deadline = deadline.min(Instant::now() + MAX_LAG);
     let mut shares = Vec::new();
@@ -123,6 +123,7 @@ fn validate(params: &Search) -> Result<Request, ErrorBody> {
         after.map_err(|()| bad_request("`after` must be the `next` value of a previous page"))?;
     request.conversation =
         field("conversation", params.conversation.as_deref().map(conversation_id).transpose())?;
+    request.with_listed = params.listed || request.conversation.is_some();
     request.sender = field("sender", params.sender.as_deref().map(user_id).transpose())?;
     Ok(request)
 }

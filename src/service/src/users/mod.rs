@@ -3,4 +3,5 @@
 pub(crate) mod tokens;
 pub(crate) mod access;
 pub mod accounts;
+mod guests;
 pub mod providers;

@@ -9,6 +9,7 @@ use roost_storage::users::AdminAccess;
 use crate::convert::{device_id, user_id};
 use crate::errors::{bad_request, error, field};
 use crate::reads::Reads;
+use crate::reads::shown_ms;
 use crate::{Backend, Service, signers};
 
 /// The refusal of a revoked token.
@@ -141,13 +142,17 @@ impl Reads {
         device: Option<&DeviceId>,
         issued_at_ms: Option<u64>,
     ) -> Result<(), ErrorBody> {
-        let (access, of_device) = self.read_inline(|view| {
+        let (access, of_device, now_ms) = self.read_inline(|view| {
             // In this order: a sign-out of all devices is noted before those of single ones are forgotten.
             let of_device = device.map(|device| view.signed_out_ms(user, device)).transpose()?;
-            Ok((view.access(user)?, of_device.flatten()))
+            Ok((view.access(user)?, of_device.flatten(), shown_ms(view, self.cluster.unix_ms())))
         })?;
         if access.suspended_at_ms.is_some() {
             return Err(suspended());
+        }
+        if access.is_locked_out(now_ms) {
+            let ended = error(ErrorCode::Unauthorized, "this guest's access has ended");
+            return Err(ended.because(Reason::AccessEnded));
         }
         check_issued_after(access.signed_out_ms.max(of_device), issued_at_ms)
     }

@@ -6,6 +6,7 @@ pub(crate) mod receiver;
 pub(crate) mod call;
 pub mod delivery;
 pub mod feed;
+pub mod incoming;
 pub(crate) mod admin;
 
 use std::time::Duration;

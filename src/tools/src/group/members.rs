@@ -1,9 +1,9 @@
-//! `roost group members`, `add` and `remove`.
+//! `roost group members`, `add`, `remove` and `role`.
 
 use clap::Args;
 use reqwest::Method;
 use roost_api::conversations::{
-    CONVERSATION_PATH, CONVERSATIONS_PATH, ConversationDetails, MEMBER_PATH,
+    CONVERSATION_PATH, CONVERSATIONS_PATH, ConversationDetails, MEMBER_PATH, ROLE_PATH,
 };
 use roost_api::directory::ConversationEntries;
 use roost_api::escape;
@@ -58,6 +58,32 @@ pub(super) struct Change {
     pub(super) target: Target,
 }
 
+/// Set a member's role
+///
+/// A new owner makes the previous one an admin.
+#[derive(Debug, Args)]
+pub(super) struct SetRole {
+    /// The conversation ID
+    pub(super) conversation: ConversationId,
+    /// The member's user ID
+    user: UserId,
+    /// The role
+    #[arg(value_parser = ["owner", "admin", "member"])]
+    role: String,
+    #[command(flatten)]
+    pub(super) target: Target,
+}
+
+impl SetRole {
+    pub(super) async fn run(self) -> anyhow::Result<()> {
+        let (api, path) = (self.target.api()?, ROLE_PATH.fill([&self.conversation, &self.user]));
+        let user = Named::checked(&api, &self.user).await?;
+        api.submit::<Value>(Method::PUT, &path, &serde_json::json!({ "role": self.role })).await?;
+        say!("{} has the role {} in {}", user.label(), self.role, name(self.conversation.as_str()));
+        Ok(())
+    }
+}
+
 impl Show {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
@@ -69,12 +95,12 @@ impl Show {
         let found: ConversationDetails = api.fetch(Method::GET, &path).await?;
         let named =
             look_up_all(&api, found.members.iter().map(|it| it.user.as_str()), false).await?;
-        let rows = found.members.iter().zip(named).map(|(member, Named(user))| {
+        let rows = found.members.iter().zip(named).map(|(member, user)| {
             [
                 name(&member.user).into_owned(),
                 member.role.to_string(),
                 time(member.joined_at_ms),
-                cell(user.name.as_deref()),
+                cell(user.0.name.as_deref()) + &user.mark(),
             ]
         });
         print_table(["user", "role", "since", "name"], rows);

@@ -1,9 +1,10 @@
 //! `roost export`: writes history as JSON Lines. The output omits cluster-specific values, so
 //! importing it into another cluster and exporting again gives the same lines.
 
+mod choice;
 mod numbers;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
@@ -12,20 +13,17 @@ use clap::Args;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::stream::{self, StreamExt as _};
-use roost_api::conversations::CONVERSATIONS_PATH;
-use roost_api::directory::{ConversationEntries, ConversationEntry};
 use roost_api::imports::{
     ExportPage, ExportedFile, ExportedMessage, ImportMember, ImportRelation, ImportRestrictions,
-    MAX_IMPORT_ENTRIES, export_key,
+    MAX_IMPORT_ENTRIES, PRESERVED_PATH, PreservedMessage, PreservedPage,
 };
 use roost_config::path_parser;
 use roost_protocol::{Contact, ConversationKind, Retention};
 use roost_storage::files::FileId;
 use roost_storage::imports::never_exported;
-use roost_storage::limits::MAX_ID_BYTES;
-use roost_storage::model::ConversationId;
 use serde_json::{Value, json};
 
+use self::choice::Choice;
 use self::numbers::Numbers;
 use super::files::LocalFile;
 use super::findings::Findings;
@@ -34,9 +32,7 @@ use super::nodes::Nodes;
 use super::permissions::read_only;
 use super::plan::Counts;
 use super::reactions::limit_reactions;
-use super::spool::Sorter;
-use crate::exit::{Cause, Failure};
-use crate::output::{self, name, note};
+use crate::output::{self, note};
 use crate::progress::Progress;
 use crate::target::Target;
 
@@ -49,16 +45,16 @@ const UNWRITABLE: &str = "cannot write the output";
 /// Export conversations in the format of `roost import`
 ///
 /// Writes JSON Lines with their members, messages and users, and for all conversations also relations. Attachments are saved in a
-/// directory `roost-files`. It is no snapshot: for that, stop the writers or take a backup.
+/// directory `roost-files`. What a legal hold has kept is included. It is no snapshot: for that, stop the writers or take a backup.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost export --out history.jsonl.gz
-  roost export g-0-1 order-17 --no-files > two.jsonl")]
+  roost export g-0-1 order-17 --no-files > two.jsonl
+  roost export --user ann --since 2026-01-01 --until 2026-06-30 --out ann.jsonl")]
 pub struct Export {
-    /// The conversations' IDs or keys [default: all]
-    #[arg(value_name = "CONVERSATION")]
-    conversations: Vec<String>,
+    #[command(flatten)]
+    choice: Choice,
     /// Write to this file once all is read, gzipped if it ends with .gz [default: standard output]
     #[arg(long, short, value_name = "FILE", value_parser = path_parser())]
     out: Option<PathBuf>,
@@ -99,12 +95,13 @@ impl Export {
     async fn write(&self, out: &mut dyn Write, folder: &Path) -> anyhow::Result<()> {
         let nodes = &Nodes::connect(&self.target).await?;
         let restricted = nodes.restricted_users().await?;
-        let (mut sorter, messages) = self.list(nodes).await?;
+        let (mut sorter, messages) = self.choice.list(nodes).await?;
         let mut exporter = Exporter {
             nodes,
             out: BufWriter::new(out),
             folder: (!self.no_files).then(|| self.files.as_deref().unwrap_or(folder)),
-            named: (!self.conversations.is_empty()).then(BTreeSet::new),
+            choice: &self.choice,
+            named: (!self.choice.has_all_conversations()).then(BTreeSet::new),
             counts: Counts::default(),
             findings: Findings::default(),
             progress: Progress::new("exporting", messages),
@@ -129,68 +126,11 @@ impl Export {
         note!("no export has: {}", Vec::from_iter(never_exported()).join("; "));
         Ok(())
     }
-
-    /// Lists the conversations, sorted by exported ID, and estimates their total message count.
-    async fn list(&self, nodes: &Nodes) -> anyhow::Result<(Sorter, u64)> {
-        let (mut sorter, mut messages, mut after) = (Sorter::new()?, 0, None);
-        loop {
-            let mut entries: Vec<ConversationEntry> = Vec::new();
-            for wanted in &self.conversations {
-                let entry = find(nodes, wanted).await?;
-                entries.retain(|known| known.id != entry.id);
-                entries.push(entry);
-            }
-            if self.conversations.is_empty() {
-                let page: ConversationEntries =
-                    nodes.page(CONVERSATIONS_PATH, &[("after", after.as_deref())]).await?;
-                (entries, after) = (page.conversations, page.next);
-            }
-            let mut keys = stream::iter(&entries)
-                .map(async |it| (it, exported_id(nodes, it).await))
-                .buffered(CONCURRENCY);
-            while let Some((entry, key)) = keys.next().await {
-                let key = key?;
-                sorter.push(&[key.as_bytes()], &(&entry.id, &key))?;
-                messages += entry.tail;
-            }
-            if after.is_none() {
-                return Ok((sorter, messages));
-            }
-        }
-    }
-}
-
-async fn find(nodes: &Nodes, wanted: &str) -> anyhow::Result<ConversationEntry> {
-    for filter in ["prefix", "key"].into_iter().skip(usize::from(wanted.len() > MAX_ID_BYTES)) {
-        let page: ConversationEntries =
-            nodes.page(CONVERSATIONS_PATH, &[(filter, Some(wanted))]).await?;
-        if let Some(entry) =
-            page.conversations.into_iter().find(|it| it.id == wanted || filter == "key")
-        {
-            return Ok(entry);
-        }
-    }
-    Err(Failure::new(Cause::Refused, format!("no conversation has the ID or key {}", name(wanted)))
-        .into())
-}
-
-/// A conversation's ID in the export. For a direct conversation it is recomputed, because the
-/// stored ID may derive from users who have since been deleted.
-async fn exported_id(nodes: &Nodes, entry: &ConversationEntry) -> anyhow::Result<String> {
-    if entry.kind != ConversationKind::Direct || entry.key.is_some() {
-        return Ok(entry
-            .key
-            .as_deref()
-            .map_or_else(|| export_key(&entry.id, entry.created_at_ms), str::to_owned));
-    }
-    match nodes.source(&entry.id).await?.as_ref().map(|source| &source.users[..]) {
-        Some([a, b]) => Ok(ConversationId::direct(&a.parse()?, &b.parse()?).to_string()),
-        _ => Ok(entry.id.to_string()),
-    }
 }
 
 struct Exporter<'a> {
     nodes: &'a Nodes,
+    choice: &'a Choice,
     out: BufWriter<&'a mut dyn Write>,
     folder: Option<&'a Path>,
     /// The users of chosen conversations; `None` if everything is exported.
@@ -274,7 +214,10 @@ impl Exporter<'_> {
         self.head(key, &page).await?;
         let (mut numbers, mut newest_ms) = (Numbers::default(), 0);
         loop {
-            for message in &mut page.messages {
+            let count = page.messages.len();
+            for message in
+                page.messages.iter_mut().filter(|it| self.choice.has_time(it.message.at_ms))
+            {
                 let it = &mut message.message;
                 // Keep times monotonic: imports sort by time, and the cluster's clock may have gone
                 // back.
@@ -287,13 +230,50 @@ impl Exporter<'_> {
                 );
                 self.message(key, message, &mut numbers, &page.description.pins).await?;
             }
+            self.progress.add(count as u64);
             for member in &page.members {
                 self.member(key, member, &numbers)?;
             }
             if !page.more {
-                return Ok(());
+                return if page.under_hold {
+                    self.preserved(id, key, &numbers).await
+                } else {
+                    Ok(())
+                };
             }
             page = self.nodes.export(id, Some(&page)).await?;
+        }
+    }
+
+    /// Writes what a conversation has lost under a legal hold.
+    async fn preserved(&mut self, id: &str, key: &str, numbers: &Numbers) -> anyhow::Result<()> {
+        let (path, mut after, mut seen) = (PRESERVED_PATH.fill([&id]), None, HashSet::new());
+        loop {
+            let page: PreservedPage =
+                self.nodes.page(&path, &[("after", after.as_deref())]).await?;
+            for PreservedMessage { message: it, version, loss, lost_at_ms } in page.messages {
+                if !self.choice.has_time(it.message.at_ms) || !seen.insert((it.seq, version)) {
+                    continue;
+                }
+                let files = self.save(&it.files, &it.message.sender).await?;
+                self.named.iter_mut().for_each(|named| named.extend([it.message.sender.clone()]));
+                self.counts.files += files.len() as u64;
+                self.findings.count("messages and earlier versions that a legal hold has kept");
+                let own = json!({
+                    "conversation": key,
+                    "seq": it.seq,
+                    "message": numbers.of(it.seq),
+                    "version": version,
+                    "loss": loss,
+                    "lost_at_ms": lost_at_ms,
+                    "files": (!files.is_empty()).then_some(files),
+                });
+                self.line("preserved", [json!(it.message), own])?;
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
         }
     }
 
@@ -326,7 +306,6 @@ impl Exporter<'_> {
         }
         self.counts.messages += 1;
         self.counts.files += files.len() as u64;
-        self.progress.add(1);
         let own = json!({
             "conversation": key,
             "id": numbers.add(it.seq),

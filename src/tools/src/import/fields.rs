@@ -7,6 +7,7 @@ use std::fmt::{self, Display};
 use chrono::DateTime;
 use roost_config::quote::excerpt;
 use roost_protocol::CompactString;
+use roost_slack::replace_lone_surrogates;
 use roost_storage::limits::MAX_ID_BYTES;
 use roost_storage::messages::MAX_DATA_BYTES;
 use roost_storage::model::UserId;
@@ -171,7 +172,7 @@ pub(super) fn fields<T>(json: &str, read: impl FnOnce(&mut Fields<'_>) -> T) -> 
 /// Lowercases a field name, and corrects it if it is a near miss of an access-restricting field.
 fn corrected(name: &str) -> String {
     const RESTRICTING: &str = "left blocked suspended banned terms history retention cleared_to muted_until_ms joined_at_ms joined_after \
-        expires_at_ms deleted_at_ms signed_out_at_ms signed_out_devices stand_in file_quota";
+        expires_at_ms deleted_at_ms signed_out_at_ms signed_out_devices stand_in file_quota guest archived legal_hold";
     let name = name.to_ascii_lowercase();
     let is_near = |known: &&str| strsim::osa_distance(&name, known) <= 1 + known.len() / 9;
     RESTRICTING.split(' ').find(is_near).map_or_else(|| name.clone(), str::to_owned)
@@ -240,27 +241,6 @@ fn scalar(json: &str) -> Parsed<String> {
         b'-' | b'0'..=b'9' => Ok(json.to_owned()),
         _ => Err("is neither text nor a number".to_owned()),
     }
-}
-
-/// Replaces each lone surrogate escape with U+FFFD, as a live send does.
-pub(super) fn replace_lone_surrogates(json: &str) -> String {
-    let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
-    let (mut out, mut rest) = (String::new(), json);
-    while let Some(start) = rest.find('\\') {
-        out += &rest[..start];
-        rest = &rest[start..];
-        let (kept, len) = match unit(rest) {
-            Some(0xd800..0xdc00) if matches!(unit(&rest[6..]), Some(0xdc00..0xe000)) => {
-                (&rest[..12], 12)
-            }
-            Some(0xd800..0xe000) => ("\\ufffd", 6),
-            _ if rest.starts_with("\\\\") => ("\\\\", 2),
-            _ => ("\\", 1),
-        };
-        out += kept;
-        rest = &rest[len..];
-    }
-    out + rest
 }
 
 pub(super) fn text(max: usize) -> impl Fn(&str) -> Parsed<String> {

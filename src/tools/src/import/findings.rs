@@ -12,6 +12,7 @@ pub(super) const SKIPPED_RELATIONS: &str = "relations left out";
 pub(super) const SKIPPED_CONVERSATIONS: &str = "conversations left out";
 pub(super) const SKIPPED_MEMBERS: &str = "members left out";
 pub(super) const SKIPPED_MESSAGES: &str = "messages left out";
+pub(super) const SKIPPED_PRESERVED: &str = "copies that a legal hold preserved, left out";
 pub(super) const SKIPPED_LINES: &str = "unreadable lines left out";
 pub(super) const SKIPPED_FIELDS: &str = "fields left out, or given their strictest value";
 

@@ -15,6 +15,7 @@ use roost_config::quote::excerpt;
 use roost_protocol::{ConversationKind, Joining, Past, Profile, Retention, Who, build};
 use roost_storage::conversations::{MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use roost_storage::files::{FileId, MAX_FILES_PER_MESSAGE};
+use roost_storage::legal_holds::MAX_HOLD_NOTE_BYTES;
 use roost_storage::members::MAX_BANNED;
 use roost_storage::messages::{MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_TTL_MS};
 use roost_storage::model::DeviceId;
@@ -27,8 +28,8 @@ use super::fields::{
 };
 use super::files::LocalFile;
 use super::findings::{
-    SKIPPED_CONVERSATIONS, SKIPPED_LINES, SKIPPED_MEMBERS, SKIPPED_MESSAGES, SKIPPED_RELATIONS,
-    SKIPPED_USERS,
+    SKIPPED_CONVERSATIONS, SKIPPED_LINES, SKIPPED_MEMBERS, SKIPPED_MESSAGES, SKIPPED_PRESERVED,
+    SKIPPED_RELATIONS, SKIPPED_USERS,
 };
 use super::permissions::{label, read_only, terms};
 use super::reactions::reactions;
@@ -164,6 +165,7 @@ impl Context {
                     line
                 }),
             ),
+            "preserved" => (SKIPPED_PRESERVED, (None, Vec::new())),
             _ => unreadable(format!("`{}` is an unknown kind of line; use {KINDS}", excerpt(kind))),
         }
     }
@@ -236,7 +238,14 @@ impl Context {
             deleted_at_ms: f.or_default("deleted_at_ms", moment),
             stand_in: f.or_default("stand_in", flag),
             account: f.optional("account", account),
+            guest_until_ms: f.optional("guest_until_ms", time).filter(|ms| *ms > 0),
+            guest: f.or_default("guest", flag),
+            bot: f.or_default("bot", flag),
+            legal_hold: legal_hold(f),
         };
+        it.guest |= it.guest_until_ms.is_some() || f.has_suspect_field(&["guest"]);
+        f.check(!it.guest || !it.bot, "bot", "and `guest` are mutually exclusive");
+        it.bot &= !it.guest;
         let may_stand_in = it.deleted_at_ms.is_some() && id.starts_with(STAND_IN_PREFIX);
         f.check(
             !it.stand_in || may_stand_in,
@@ -245,7 +254,7 @@ impl Context {
         );
         it.stand_in &= may_stand_in;
         it.suspended |=
-            f.has_suspect_field(&["susp", "delet", "signed_out", "stand_in", "account"]);
+            f.has_suspect_field(&["susp", "delet", "signed_out", "stand_in", "account", "until"]);
         it.file_quota.take_if(|_| it.deleted_at_ms.is_some());
         it.account.take_if(|_| it.deleted_at_ms.is_some());
         UserLine {
@@ -270,6 +279,7 @@ impl Context {
             retention: f.or_default("retention", retention),
             banned: f.users("banned", MAX_BANNED),
             label: label(f),
+            legal_hold: legal_hold(f),
             ..Default::default()
         };
         if terms.is_none() && f.has_suspect_field(&["term", "histor"]) {
@@ -380,6 +390,7 @@ impl Context {
             silent: silent && !system,
             system,
             notify: notify && system && !silent,
+            mention_all: f.or_default("mention_all", flag),
             interrupted: f.or_default("interrupted", flag),
             is_final: f.or_default("final", flag) || f.is_bad("final"),
             edited_at_ms: f.optional("edited_at_ms", |json| self.past(json)).filter(|ms| *ms > 0),
@@ -423,6 +434,12 @@ fn relation(f: &mut Fields<'_>) -> ImportRelation {
     f.check(it.user != it.other || it.user.is_empty(), "other", "is the user itself");
     f.refuse_if_bad("other");
     it
+}
+
+/// The note of a legal hold. A hold that is in doubt is placed, since that keeps the data.
+fn legal_hold(f: &mut Fields<'_>) -> Option<String> {
+    f.exact("legal_hold", text(MAX_HOLD_NOTE_BYTES))
+        .or_else(|| f.has_suspect_field(&["hold"]).then(String::new))
 }
 
 fn retention(json: &str) -> Parsed<Retention> {

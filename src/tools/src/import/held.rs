@@ -2,7 +2,6 @@
 //! with messages but not yet opened to members).
 
 use std::collections::{BTreeSet, HashSet};
-use std::io::{self, IsTerminal as _};
 
 use clap::Args;
 use roost_api::imports::{IMPORTS_PATH, ImportStage, ImportState};
@@ -10,6 +9,7 @@ use roost_api::imports::{IMPORTS_PATH, ImportStage, ImportState};
 use super::findings::Findings;
 use super::fingerprint;
 use super::nodes::Nodes;
+use crate::confirm::confirm_deletion;
 use crate::directory::{Listing, cell};
 use crate::exit::{Cause, Failure};
 use crate::output::{name, note, number, say};
@@ -84,23 +84,6 @@ pub(super) fn check_none_left(count: u64) -> anyhow::Result<()> {
     Err(Failure::new(Cause::Refused, why).into())
 }
 
-/// Asks the user to confirm a deletion. Fails without a terminal, or if `may_ask` is false.
-pub(super) fn confirm(what: &str, may_ask: bool) -> anyhow::Result<()> {
-    let mut answer = String::new();
-    if may_ask && io::stdin().is_terminal() {
-        note!("This deletes {what}. Type yes to continue:");
-        io::stdin().read_line(&mut answer)?;
-    }
-    if matches!(answer.trim(), "y" | "yes") {
-        return Ok(());
-    }
-    Err(Failure::new(
-        Cause::Refused,
-        format!("this would delete {what}; if that is right, confirm with --allow-loss"),
-    )
-    .into())
-}
-
 /// Delete imported conversations, with their messages
 ///
 /// One that somebody has written in or changed is never deleted by this.
@@ -147,7 +130,8 @@ impl Cancel {
             if opened && self.all && !self.allow_loss && !chosen.is_empty() {
                 let [conversations, messages] =
                     [chosen.len() as u64, chosen.iter().map(|it| it.messages).sum()].map(number);
-                confirm(
+                confirm_deletion(
+                    "--allow-loss",
                     &format!("{conversations} finished conversations with {messages} messages"),
                     true,
                 )?;

@@ -63,7 +63,7 @@ Examples:
   roost import history.jsonl --hold     load messages while the old system still runs
   roost import history.jsonl            append the rest, and add the members
   roost import history.jsonl --verify   read everything back
-  roost import slack export.zip"
+  roost import slack export.zip --ids email --people people.csv --fetch-files slack-files"
 )]
 pub struct Import {
     #[command(subcommand)]
@@ -82,9 +82,8 @@ pub struct Import {
 enum ImportCommand {
     /// Import a Slack export
     Slack {
-        /// The ZIP file, as it was downloaded
-        #[arg(value_parser = path_parser())]
-        export: PathBuf,
+        #[command(flatten)]
+        source: Box<slack::Source>,
         /// Print it as lines for `roost import`, instead of importing it
         #[arg(long, conflicts_with_all = ["check", "verify", "hold", "map", "prefix"])]
         print: bool,
@@ -140,21 +139,16 @@ impl Import {
         match self.command {
             Some(ImportCommand::Status(listing)) => held::status(&listing).await,
             Some(ImportCommand::Cancel(cancel)) => cancel.run().await,
-            Some(ImportCommand::Slack { export, print: true, options }) => {
+            Some(ImportCommand::Slack { source, print: true, options }) => {
                 let mut findings = Findings::default();
-                slack::convert(&export, &mut findings, &mut |_, _, line| {
-                    crate::output::json_line(line)
-                })?;
+                source
+                    .convert(&mut findings, &mut |_, _, line| crate::output::json_line(line))
+                    .await?;
                 findings.remarks().for_each(|line| note!("{line}"));
                 findings.verdict(options.skip_invalid)
             }
-            Some(ImportCommand::Slack { export, options, .. }) => {
-                let read = |input: &mut Input, findings: &mut Findings| {
-                    slack::convert(&export, findings, &mut |findings, number, line| {
-                        input.add(findings, number, &line.to_string())
-                    })
-                };
-                options.run(&export, Path::new("."), &read).await
+            Some(ImportCommand::Slack { source, options, .. }) => {
+                options.run(&source.export, source.folder(), Some(&source)).await
             }
             None if self.file.is_none() && std::io::stdin().is_terminal() => {
                 Err(Failure::new(Cause::Usage, "name a file, or pipe its lines in").into())
@@ -162,9 +156,7 @@ impl Import {
             None => {
                 let file = self.file.unwrap_or_else(|| "-".into());
                 let folder = self.files.as_deref().unwrap_or(folder_of(&file));
-                self.options
-                    .run(&file, folder, &|input, findings| input.read(&file, findings))
-                    .await
+                self.options.run(&file, folder, None).await
             }
         }
     }
@@ -179,10 +171,13 @@ fn folder_of(file: &Path) -> &Path {
     file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-type Read<'a> = dyn Fn(&mut Input, &mut Findings) -> anyhow::Result<()> + 'a;
-
 impl Options {
-    async fn run(&self, file: &Path, folder: &Path, read: &Read<'_>) -> anyhow::Result<()> {
+    async fn run(
+        &self,
+        file: &Path,
+        folder: &Path,
+        slack: Option<&slack::Source>,
+    ) -> anyhow::Result<()> {
         if let Some(Ok(map)) = self.map.as_deref().map(Path::canonicalize)
             && file.canonicalize().is_ok_and(|file| file == map)
         {
@@ -200,7 +195,15 @@ impl Options {
             context.learn(&nodes.space_for(0).await?);
         }
         let (mut findings, mut input) = (Findings::default(), Input::new(context.clone())?);
-        read(&mut input, &mut findings)?;
+        match slack {
+            Some(source) => {
+                let mut add = |findings: &mut Findings, number, line: &serde_json::Value| {
+                    input.add(findings, number, &line.to_string())
+                };
+                source.convert(&mut findings, &mut add).await?;
+            }
+            None => input.read(file, &mut findings)?,
+        }
         let plan = Plan::of(input, nodes.as_ref(), context.now_ms(), &mut findings).await?;
         say!("read {}", plan.counts);
         findings.remarks().for_each(|line| say!("{line}"));
@@ -248,7 +251,8 @@ impl Options {
             findings.verdict(self.skip_invalid)?;
             if pending.exceeds_loss_limit() && !self.allow_loss {
                 let [lost, loaded] = [pending.lost, pending.loaded].map(number);
-                held::confirm(
+                crate::confirm::confirm_deletion(
+                    "--allow-loss",
                     &format!("{lost} of {loaded} imported messages, which the input lacks"),
                     !self.check,
                 )?;

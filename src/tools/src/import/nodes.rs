@@ -15,7 +15,8 @@ use roost_api::imports::{
     ImportLookup, ImportRequest, ImportSource, ImportState, ImportStates, ImportUserFacts,
     MAX_IMPORT_ENTRIES,
 };
-use roost_protocol::Relation;
+use roost_api::retention::{DEFAULT_RETENTION_PATH, DefaultRetentionStatus};
+use roost_protocol::{Relation, Retention};
 use roost_storage::limits::MAX_PAGE;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -108,6 +109,14 @@ impl Nodes {
 
     pub(super) async fn space_for(&self, bytes: u64) -> anyhow::Result<ImportFacts> {
         self.look_up(ImportLookup { bytes, ..Default::default() }).await
+    }
+
+    /// The retention of all conversations, if one is set.
+    pub(super) async fn default_retention(&self) -> anyhow::Result<Option<Retention>> {
+        match self.call::<DefaultRetentionStatus>(Method::GET, DEFAULT_RETENTION_PATH, None).await {
+            Err(why) if why.is_not_found() => Ok(None),
+            status => Ok(status?.default.map(|it| it.retention)),
+        }
     }
 
     /// A number that every deletion of a user changes.

@@ -125,7 +125,7 @@ pub(super) async fn find(
             }
             if head.expired > 0 && !options.allow_expired {
                 let (place, count) = (findings.location(head.line), number(head.expired));
-                findings.fatal(&format!("{place}: `retention` of {id} would delete {count} messages; confirm with --allow-expired"));
+                findings.fatal(&format!("{place}: the `retention` of {id}, or that of all conversations, would delete {count} messages; confirm with --allow-expired"));
             }
             findings.add("messages that their conversation's retention deletes", head.expired);
             match replace::start(nodes, plan, (&head, &state), options.reload, findings).await? {

@@ -1,7 +1,7 @@
 //! Parses a conversation's permissions and labels. Where the input is unreliable, they become stricter.
 
 use roost_protocol::limits::{MAX_LABEL_BYTES, MAX_SLOW_MS};
-use roost_protocol::{Allowed, Past, Permission, Terms, Who, build};
+use roost_protocol::{Allowed, Past, Permission, Switch, Terms, Who, build};
 
 use super::fields::{Fields, flag, text, whole, word};
 
@@ -30,6 +30,11 @@ pub(super) fn terms(f: &mut Fields<'_>) -> Terms {
     f.check(terms.slow_ms <= Some(MAX_SLOW_MS), "slow_ms", "is more than a day");
     terms.slow_ms = terms.slow_ms.min(Some(MAX_SLOW_MS));
     terms.managed = (f.or_default("managed", flag) || f.is_bad("managed")).then_some(true);
+    for &switch in Switch::ALL {
+        let is_on = f.or_default(switch.as_str(), flag)
+            || switch == Switch::Archived && f.is_bad("archived");
+        terms.set_switch(switch, is_on.then_some(true));
+    }
     // An unknown field may be a misspelling of any absent permission.
     if f.has_unknown() {
         for who in [&mut terms.write, &mut terms.add, &mut terms.change] {

@@ -6,6 +6,7 @@ use std::fmt;
 use roost_api::imports::{
     ImportMessage, ImportRelation, ImportRestrictions, ImportStage, ImportState, MAX_IMPORT_ENTRIES,
 };
+use roost_protocol::Retention;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
@@ -111,6 +112,8 @@ pub(super) struct Planner<'a> {
     pub(super) deleted: Deleted,
     pub(super) prefix: String,
     pub(super) now_ms: u64,
+    /// The cluster's retention for conversations without their own.
+    pub(super) default_retention: Option<Retention>,
     pub(super) progress: Progress,
 }
 
@@ -141,6 +144,10 @@ impl Plan {
             findings,
             deleted,
             now_ms,
+            default_retention: match nodes {
+                Some(nodes) => nodes.default_retention().await?,
+                None => None,
+            },
             progress,
             prefix: input.context.prefix,
         };

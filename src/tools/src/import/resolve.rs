@@ -297,7 +297,7 @@ impl<'a, 'b> Resolver<'a, 'b> {
         }
         self.track_positions(&id, &message, number);
 
-        let (Planner { plan, findings, deleted, now_ms, .. }, head) =
+        let (Planner { plan, findings, deleted, now_ms, default_retention, .. }, head) =
             (&mut *self.planner, &mut self.head);
         for reaction in &mut message.reactions {
             let gone = reaction.users.extract_if(.., |user| deleted.has(user, message.at_ms));
@@ -311,7 +311,10 @@ impl<'a, 'b> Resolver<'a, 'b> {
             self.pins.pop_first();
             findings.count("older pins past the limit, left out");
         }
-        if let Retention::Ttl { ttl_ms } = description.retention {
+        if let Retention::Ttl { ttl_ms } = default_retention
+            .filter(|_| description.retention == Retention::Forever)
+            .unwrap_or(description.retention)
+        {
             head.expired += u64::from(message.at_ms + ttl_ms <= *now_ms);
         }
         if message.expires_at_ms.is_some_and(|ends_ms| ends_ms <= *now_ms) {

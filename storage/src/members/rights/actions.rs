@@ -10,6 +10,8 @@ pub(crate) enum Action {
     /// Sends a message, or shows that it is typing one.
     Write,
     Attach,
+    /// Alerts all members with a message.
+    MentionAll,
     Edit,
     /// Completes its own streaming message, or changes that message's data.
     Finish,
@@ -60,12 +62,27 @@ pub(super) struct Rule {
 }
 
 impl Action {
+    /// Whether it is refused in an archived conversation. Withdrawing and moderating go on.
+    pub(super) fn is_archivable(self) -> bool {
+        use Action::*;
+        matches!(self, Write | Attach | MentionAll | Edit | Finish | React | Pin | Describe | Add)
+    }
+
+    /// Whether a guest is refused, whatever its role.
+    pub(super) fn excludes_guests(self) -> bool {
+        use Action::*;
+        matches!(self, Add | Remove | SetTerms | SetRole | SetRetention | MuteOrBan)
+    }
+
     /// The rule without [`Controls`].
     pub(super) fn default_rule(self, terms: Terms) -> Rule {
         use RequiredRole::{Admin, Backend, Member, Owner, Permission};
         let (required_role, in_direct, reports_mute, denial_text) = match self {
             Self::Write => (Permission(terms.write), true, true, "its owner and admins write here"),
             Self::Attach => (Member, true, true, "its owner and admins attach files here"),
+            Self::MentionAll => {
+                (Permission(None), true, true, "its owner and admins mention all here")
+            }
             Self::Edit | Self::Finish => (Member, true, true, "its owner and admins edit here"),
             Self::React => (Member, true, true, "its owner and admins react here"),
             Self::Recall | Self::Stop => (Member, true, false, "its owner and admins recall here"),
@@ -98,6 +115,7 @@ impl Action {
         match self {
             Self::Write => who(Permission::Write),
             Self::Attach => who(Permission::Attach),
+            Self::MentionAll => who(Permission::MentionAll),
             Self::Edit => who(Permission::Edit),
             Self::Recall => who(Permission::Recall),
             Self::React => who(Permission::React),

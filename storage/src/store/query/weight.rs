@@ -87,6 +87,7 @@ impl View<'_> {
                     None => 0,
                 }
             }
+            Command::FollowDefault { conversation } => self.fan_out_count(conversation)? as u64,
             Command::Expire { first, last, .. } => {
                 // Even for one message, it reads a whole segment.
                 (last.saturating_sub(*first) + 16) * (ENTRY_WORK / RELEASED_PER_COMMAND)

@@ -103,8 +103,12 @@ pub(super) fn records(vectors: &mut Vectors) {
     vectors.add("Stay", &Stay { after: 7, to: Some(251) });
     let card = Card { version: 3, picture: None, data: BTreeMap::new(), pinned: vec![7, 251] };
     vectors.add("Card", &card);
-    let access =
-        Access { suspended_at_ms: Some(300), signed_out_ms: Some(7), device_signed_out_ms: None };
+    let access = Access {
+        suspended_at_ms: Some(300),
+        signed_out_ms: Some(7),
+        device_signed_out_ms: None,
+        kind: None,
+    };
     vectors.add("Access", &access);
     let admin = AdminAccess {
         suspended_at_ms: Some(7),

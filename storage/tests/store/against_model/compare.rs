@@ -73,6 +73,7 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, round: usize) {
     let now_ms = model.now_ms + round as u64 % 2 * 1_000;
     super::files::all(store, model, &users, now_ms);
     super::application::all(store, model, &users, &ids, now_ms);
+    super::teams::all(store, model, &users, &ids);
     let (every_user, every_id) = match depth {
         Depth::Sample => (users.clone(), ids.clone()),
         Depth::All => (model.users().collect(), model.conversation_ids().collect()),

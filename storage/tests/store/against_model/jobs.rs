@@ -28,7 +28,7 @@ pub(super) enum Job {
     Names,
     /// Deletes expired reports.
     Reports,
-    /// Removes the records that deletions have left for later.
+    /// Removes the records that deletions and lifted legal holds have left for later.
     Garbage,
 }
 
@@ -119,7 +119,7 @@ impl Jobs {
                     Some(command) => (vec![command], false),
                     None => (Vec::new(), true),
                 },
-                Scan::Garbage => match view.garbage_step()? {
+                Scan::Garbage => match view.garbage_step()?.or(view.preserved_sweep()?) {
                     Some(command) => (vec![command], false),
                     None => (Vec::new(), true),
                 },

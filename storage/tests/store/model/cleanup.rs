@@ -108,7 +108,7 @@ impl Model {
         let is_expired = |message: &Message| {
             let ends_ms = conversation.retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
             ends_ms.is_some_and(|ends_ms| ends_ms + EXPIRED_KEPT_MS <= self.settled_ms())
-                || self.is_evicted(message.at_ms)
+                || self.is_evicted(message.at_ms) && !self.is_under_hold(id)
         };
         let mut to = conversation.soft_deleted_seq.min(last);
         to += conversation.messages[to..last]

@@ -100,11 +100,15 @@ impl Model {
         if let Some(outcome) = self.deduplicate(&owner, &client_id, &request, attempt) {
             return outcome;
         }
-        let mut duplicate = false;
+        let (mut duplicate, requested) = (false, new.retention);
+        if requested != Retention::Forever {
+            self.check_choice(false)?;
+        }
         let id = if new.kind == ConversationKind::Direct {
             let id = self.direct_id(all_members.first().unwrap(), all_members.last().unwrap());
             let peer = all_members.iter().find(|user| **user != owner).unwrap_or(&owner);
             if self.can_create_direct(&id) || self.has_deleted_party(&id, &owner, peer) {
+                self.check_reach(&owner, peer)?;
                 self.check_exist(&all_members)?;
                 self.check_not_blocked(&owner, &all_members)?;
                 self.check_not_importing(&id)?;
@@ -118,10 +122,15 @@ impl Model {
             }
             id
         } else {
+            self.check_no_guest([&owner])?;
             self.check_exist(&all_members)?;
+            self.check_no_guest(&all_members)?;
             self.check_not_blocked(&owner, &all_members)?;
             self.make_group(new, &all_members)
         };
+        if !duplicate && requested != Retention::Forever {
+            self.record_choice(&id, requested, false);
+        }
         if !duplicate {
             self.bring_in(&id, Some(&owner), &all_members);
         }
@@ -185,7 +194,12 @@ impl Model {
                 return self.record_request(owner, client_id, request, attempt, reply);
             }
         }
+        self.check_no_guest((!by_backend).then_some(&owner))?;
         self.check_exist(&all_members)?;
+        self.check_no_guest(all_members.iter().filter(|_| !by_backend))?;
+        if retention != Retention::Forever {
+            self.check_choice(by_backend)?;
+        }
         self.check_not_blocked(&owner, &all_members)?;
         for user in all_members.iter().filter(|_| is_direct) {
             self.check_not_blocked(user, [&owner])?;
@@ -198,6 +212,9 @@ impl Model {
             )?;
         }
         let id = self.make_group(new, &all_members);
+        if retention != Retention::Forever {
+            self.record_choice(&id, retention, by_backend);
+        }
         self.bring_in(&id, Some(&owner).filter(|_| !by_backend), &all_members);
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
         self.govern(&id, terms, change);
@@ -230,6 +247,11 @@ impl Model {
         members: &BTreeSet<UserId>,
         owner: Option<&UserId>,
     ) {
+        let default = self
+            .compliance
+            .default
+            .filter(|_| retention == Retention::Forever && !members.is_empty());
+        let retention = default.map_or(retention, |it| it.retention);
         let direct = kind == ConversationKind::Direct && !is_keyed_direct(id);
         let member = |user: &UserId| {
             let role = match self.check_not_blocked(user, members) {

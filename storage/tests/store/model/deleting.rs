@@ -44,6 +44,7 @@ impl Model {
         self.uploads.pictures.remove(id);
         self.imports.all.remove(id);
         self.governed.forget(id);
+        self.compliance.exceptions.remove(id);
         self.directory.keys.retain(|_, known| known != id);
         let conversation = self.live(id)?;
         (conversation.deleted, conversation.soft_deleted_seq) = (true, conversation.messages.len());

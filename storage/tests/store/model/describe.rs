@@ -2,7 +2,7 @@
 //!
 //! Terminology: `Role::runs` is true for the owner and admins.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use compact_str::CompactString;
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
@@ -10,6 +10,7 @@ use roost_storage::conversations::{
     Card, ConversationUpdate, MAX_NAME_BYTES, MAX_PICTURE_BYTES, Terms,
 };
 use roost_storage::files::{FileId, FileRef};
+use roost_storage::governance::Switch;
 use roost_storage::governance::{Controls, Governance, Permission};
 use roost_storage::members::Role;
 use roost_storage::messages::MAX_DATA_BYTES;
@@ -51,6 +52,7 @@ impl Model {
             let user = if let Actor::User(user) = actor { Some(user) } else { None };
             self.check_attachable(user, &FileRef { id: file, from: None })?;
         }
+        let was_archived = self.controls(id).is_on(Switch::Archived);
         let conversation = self.live(id)?;
         let old = (conversation.card.clone(), conversation.name.clone(), conversation.terms);
         let (mut card, mut known_name, known) = old.clone();
@@ -76,6 +78,7 @@ impl Model {
                 && version.is_some_and(|version| version < at && at - version == 1);
             return Ok(Reply::Described { version: at, done });
         }
+        let renamed = (new.1 != old.1).then(|| new.1.clone().unwrap_or_default());
         (conversation.card, conversation.name, conversation.terms) = new;
         conversation.card.version += 1;
         let version = conversation.card.version;
@@ -86,6 +89,17 @@ impl Model {
         }
         self.govern(id, requested_terms, change);
         self.notify_members(id, &Reference::Changed(id.clone()));
+        if let Some(name) = renamed {
+            self.note(id, (actor.user(), "renamed"), &BTreeSet::new(), &name);
+        }
+        if self.controls(id).is_on(Switch::Archived) != was_archived {
+            self.note(
+                id,
+                (actor.user(), if was_archived { "unarchived" } else { "archived" }),
+                &BTreeSet::new(),
+                "",
+            );
+        }
         Ok(Reply::Described { version, done: true })
     }
 
@@ -102,6 +116,10 @@ impl Model {
         self.live(id)?;
         if let Actor::User(user) = actor {
             let (role, controls) = (self.role_for_change(actor, id)?, self.controls(id));
+            if describes {
+                self.check_not_archived(id)?;
+            }
+            self.check_no_guest(sets_terms.then_some(user))?;
             let may_describe = !describes
                 || self.check_controls(user, id, Permission::Change)?
                 || is_permitted(&self.conversations[id], role, |terms| terms.change);
@@ -129,13 +147,14 @@ impl Model {
         if self.role_for_change(actor, id)? != Role::Owner {
             return Err(forbidden());
         }
-        let is_managed = self.controls(id).is_managed();
+        self.check_no_guest(actor.user())?;
+        let (is_managed, is_guest) = (self.controls(id).is_managed(), self.is_guest(user));
         let members = &mut self.live(id)?.members;
         let known = members.get(user).ok_or(Rejection::NotAMember)?.0;
         if known == role || known == Role::Muted && role == Role::Member {
             return Ok(Reply::Done);
         }
-        if known == Role::Owner || role == Role::Owner && is_managed {
+        if known == Role::Owner || role == Role::Owner && is_managed || role.runs() && is_guest {
             return Err(forbidden());
         }
         if role == Role::Owner {
@@ -145,6 +164,9 @@ impl Model {
         }
         members.get_mut(user).expect("a member").0 = role;
         self.notify_members(id, &Reference::Changed(id.clone()));
+        if role == Role::Owner {
+            self.note_members(id, actor.user(), "owner", &BTreeSet::from([user.clone()]));
+        }
         Ok(Reply::Done)
     }
 

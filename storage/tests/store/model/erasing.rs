@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::conversations::ConversationKind;
+use roost_storage::legal_holds::Loss;
 use roost_storage::members::{MemberChange, Role};
 use roost_storage::messages::Message;
 use roost_storage::model::{ConversationId, UserId};
@@ -293,7 +294,11 @@ impl Model {
         self.access_state.limits.remove(user);
         self.sign_ins.bindings.remove(user);
         self.sign_ins.invitations.remove(user);
-        self.remove_metadata(&[MetadataKey::User(user.clone()), MetadataKey::Queue(user.clone())]);
+        self.remove_metadata(
+            &[MetadataKey::User, MetadataKey::Queue, MetadataKey::QuietHours]
+                .map(|key| key(user.clone())),
+        );
+        self.store_kind(user, None);
         (None, 0)
     }
 
@@ -352,6 +357,7 @@ impl Model {
         while index < tail.min(first + ERASED_PER_COMMAND as usize) && work < ERASE_WORK as usize {
             work += 1;
             let old = self.conversations[&id].messages[index].clone();
+            self.preserve_all(&id, (old.sender == *user).then_some(index), Loss::UserDeleted);
             let is_notified = self.anonymize_message(user, successor, keeps, &id, index);
             let known = &self.conversations[&id];
             if self.links.is_supported
@@ -407,7 +413,13 @@ impl Model {
             message.sender = successor.clone();
         }
         if let Some(more) = &mut message.more {
-            for mentioned in more.extras.mentions.iter_mut().filter(|name| *name == user) {
+            for mentioned in more
+                .extras
+                .mentions
+                .iter_mut()
+                .chain(&mut more.extras.alerts)
+                .filter(|name| *name == user)
+            {
                 *mentioned = successor.clone();
             }
             for (reaction_index, reaction) in more.reactions.iter_mut().enumerate() {

@@ -129,6 +129,7 @@ impl Model {
                     return Err(no_file());
                 }
                 actor.user().map_or(Ok(()), |user| self.check_file_removal(user, id))?;
+                self.check_file_not_preserved(id)?;
                 self.lifecycle.removed.insert(id);
                 self.delete_file(id);
                 return self.drop_files(upload.file.thumbnail.as_slice());

@@ -104,9 +104,7 @@ impl Model {
         file: FileId,
         now_ms: u64,
     ) -> bool {
-        let has_access = |id| {
-            user.is_none_or(|user| self.conversations.contains_key(id) && self.is_member(user, id))
-        };
+        let has_access = |id| user.is_none_or(|user| self.may_read(user, id));
         match holder {
             _ if self.lifecycle.removed.contains(&file) => false,
             Holder::Profile(of) => self.uploads.profiles.get(of) == Some(&file),
@@ -184,6 +182,7 @@ impl Model {
             .flat_map(|(id, index)| conversations[id].messages[*index].files());
         let mut references: Vec<FileId> = sent.map(|file| file.id).collect();
         references.extend(uploads.delivered.values().flat_map(|it| &it.files));
+        references.extend(self.compliance.files());
         references.extend(uploads.profiles.values().chain(uploads.pictures.values()));
         references
             .extend(uploads.all.values().filter_map(|(record, _)| record.upload.file.thumbnail));
@@ -211,6 +210,7 @@ impl Model {
                 (holders, _) => Keeping::Held(holders as u64),
             };
         }
+        self.disown_preserved_files();
     }
 
     pub(super) fn unsent_retention(&self, upload: &Upload, received: u64) -> Keeping {

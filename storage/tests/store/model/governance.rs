@@ -6,6 +6,7 @@ use compact_str::CompactString;
 use roost_storage::command::{Command, Outcome, Rejection, Reply};
 use roost_storage::conversations::Terms;
 use roost_storage::files::FileId;
+use roost_storage::governance::Switch;
 use roost_storage::governance::{
     Allowed, Controls, Governance, MAX_LABEL_BYTES, MAX_SLOW_MS, Permission,
 };
@@ -193,6 +194,9 @@ impl Model {
         extras: &Extras,
         has_lifetime: bool,
     ) -> Result<(), Rejection> {
+        if extras.mention_all && !self.governed.by_backend {
+            self.check_mention_of_all(user, id)?;
+        }
         for (permission, is_needed) in [
             (Permission::Attach, !extras.files.attached().is_empty()),
             (Permission::Edit, extras.progress == Progress::Streaming),
@@ -237,6 +241,11 @@ impl Model {
         }
         for permission in Permission::ALL {
             controls.set(permission, new.who(permission).or(controls.who(permission)));
+        }
+        for switch in Switch::ALL {
+            if let Some(on) = new.switch(switch) {
+                controls.set_switch(switch, on.then_some(true));
+            }
         }
         if let Some(ms) = new.slow_ms {
             controls.slow_ms = (ms > 0).then_some(ms);

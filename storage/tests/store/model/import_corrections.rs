@@ -9,12 +9,14 @@ use roost_storage::conversations::Terms;
 use roost_storage::files::{FileCommand, FileId};
 use roost_storage::governance::Controls;
 use roost_storage::imports::*;
+use roost_storage::legal_holds::HoldSubject;
 use roost_storage::messages::PostRequest;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::retention::Retention;
 use roost_storage::store::MetadataKey;
 
 use super::governance::check_limits;
+use super::governance::is_keyed_direct;
 use super::imports::require_valid;
 use super::{Model, unsupported_version};
 
@@ -42,6 +44,7 @@ pub(super) fn modified_conversation(command: &Command) -> Option<ConversationId>
         (
             Command::Send { .. }
             | Command::ReleaseDue { .. }
+            | Command::FollowDefault { .. }
             | Command::Post { payload: PostRequest::Message { .. }, .. }
             | Command::PostKeepingUnread { payload: PostRequest::Message { .. }, .. },
             _,
@@ -101,6 +104,7 @@ impl Model {
             Import::Discard(id) | Import::DiscardIf { id, .. } => {
                 let count = self.live(&id)?.messages.len();
                 require_valid(self.is_unused_import(&id))?;
+                self.check_not_under_hold(&id)?;
                 self.corrections.discarded.insert(id.clone(), count);
                 self.delete_conversation(&id)
             }
@@ -127,6 +131,13 @@ impl Model {
                 Ok(Reply::Done)
             }
             Import::Restrict { user, restriction } => self.restrict(user, restriction),
+            Import::Hold { source, note } => {
+                let is_keyed = matches!(source, Source::KeyedDirect(..));
+                let id = self.resolve_source(&source)?.filter(|id| {
+                    is_keyed_direct(id) == is_keyed && self.check_not_importing(id).is_err()
+                });
+                self.set_hold(HoldSubject::Conversation(id.ok_or(Rejection::Changed)?), Some(note))
+            }
             _ => panic!("the model lacks {import:?}"),
         }
     }
@@ -181,6 +192,8 @@ impl Model {
         }
         match restriction {
             Restriction::Suspension => self.suspend(&user, true)?,
+            Restriction::Kind(kind) => self.set_kind(&user, Some(kind))?,
+            Restriction::Hold(note) => self.set_hold(HoldSubject::User(user), Some(note))?,
             Restriction::FileQuota(bytes) => {
                 self.file_command(FileCommand::SetQuota { user, quota: Some(bytes) })?
             }

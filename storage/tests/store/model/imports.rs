@@ -406,6 +406,9 @@ impl Model {
         file.map(|id| self.check_attachable(None, &FileRef { id, from: None })).transpose()?;
         self.check_imported_members(record, members)?;
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
+        if it.retention != Retention::Forever {
+            self.record_choice(id, it.retention, true);
+        }
         it.banned.iter().for_each(|user| self.set_trace(user, Trace::Banned(id.clone()), true));
         let known = self.live(id)?;
         (known.name, known.terms, known.retention, known.banned) =

@@ -30,6 +30,9 @@ impl Model {
             return Err(too_large());
         }
         let role = self.role_for_change(actor, id)?;
+        if let Some(user) = actor.user() {
+            self.check_not_archived(id).and(self.check_no_guest([user]))?;
+        }
         let is_allowed = self.is_allowed(actor, id, Permission::Add)?;
         let conversation = self.live(id)?;
         if !is_allowed && !is_permitted(conversation, role, |terms| terms.add) {
@@ -39,6 +42,7 @@ impl Model {
             members.into_iter().partition(|user| conversation.members.contains_key(user));
         self.check_exist(&new)?;
         if let Actor::User(actor) = actor {
+            self.check_no_guest(&new)?;
             self.check_not_blocked(actor, &new)?;
         }
         let reply = self.admit(id, &new, !self.controls(id).is_managed())?;
@@ -47,6 +51,7 @@ impl Model {
         if initiator.is_none() || self.governed.by_backend {
             self.bring_in(id, None, &known);
         }
+        self.note_members(id, initiator, "added", &new);
         Ok(reply)
     }
 
@@ -62,9 +67,11 @@ impl Model {
         if known.terms.is_open != Some(true) {
             return Err(forbidden());
         }
+        self.check_no_guest([&user]).and(self.check_not_archived(id))?;
         let new = BTreeSet::from([user]);
         let reply = self.admit(id, &new, false)?;
         self.bring_in(id, None, &new);
+        self.note_members(id, new.first(), "joined", &new);
         Ok(reply)
     }
 
@@ -128,6 +135,7 @@ impl Model {
             return self.leave(user, id);
         }
         let role = self.role_for_change(actor, id)?;
+        self.check_no_guest(actor.user())?;
         if !self.is_allowed(actor, id, Permission::Remove)? && !role.runs() {
             return Err(forbidden());
         }
@@ -149,7 +157,9 @@ impl Model {
         }
         let stay = conversation.members.len() - departed.len();
         self.check_notification_limit(stay, departed.len())?;
-        self.remove_members(id, &departed, MemberChange::Removed)
+        let reply = self.remove_members(id, &departed, MemberChange::Removed);
+        self.note_members(id, actor.user(), "removed", &departed);
+        reply
     }
 
     pub(super) fn leave(&mut self, user: &UserId, id: &ConversationId) -> Outcome {
@@ -163,7 +173,10 @@ impl Model {
         }
         self.role_for_change(&Actor::User(user.clone()), id)?;
         self.check_controls(user, id, Permission::Leave)?;
-        self.remove_members(id, &BTreeSet::from([user.clone()]), MemberChange::Left)
+        let departed = BTreeSet::from([user.clone()]);
+        let reply = self.remove_members(id, &departed, MemberChange::Left);
+        self.note_members(id, Some(user), "left", &departed);
+        reply
     }
 
     pub(super) fn remove_members(
@@ -175,6 +188,8 @@ impl Model {
         let (event, now_ms, is_v7) =
             (self.next_event_position(), self.now_ms, self.has_v7_permissions);
         let tail = self.metadata.require_supported().is_ok().then(|| self.message_count(id));
+        let guests =
+            Vec::from_iter(self.access_state.access.keys().filter(|it| self.is_guest(it)).cloned());
         let conversation = self.live(id)?;
         let mut owned = false;
         for user in departed {
@@ -188,8 +203,9 @@ impl Model {
         if owned {
             let admin = conversation.members.iter().find(|(_, (role, _))| *role == Role::Admin);
             let mut all = conversation.members.iter();
-            let unmuted =
-                all.find(|(user, _)| is_v7 && conversation.role_at(user, now_ms) != Role::Muted);
+            let unmuted = all.find(|(user, _)| {
+                is_v7 && conversation.role_at(user, now_ms) != Role::Muted && !guests.contains(user)
+            });
             let next_owner = admin
                 .or(unmuted)
                 .or(conversation.members.iter().next())

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply};
 use roost_storage::conversations::ConversationKind;
 use roost_storage::governance::Permission;
+use roost_storage::legal_holds::Loss;
 use roost_storage::messages::{
     Extras, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_TTL_MS, Message,
     MessageDetails, Progress, Revision, Target,
@@ -83,6 +84,7 @@ impl Model {
             extras.thread.map_or(Ok(()), |_| Err(no_root()))?;
             check_reply_target(&extras, 0, 0)?;
             let members = BTreeSet::from([sender.clone(), peer.clone()]);
+            self.check_reach(&sender, peer)?;
             self.check_exist(&members)?;
             self.check_not_blocked(&sender, &members)?;
             self.check_not_importing(&id)?;
@@ -95,6 +97,7 @@ impl Model {
         let (is_recorded, purges) = (self.clocks.ok_if_supported().is_ok(), self.supports_purging);
         let is_member = self.live(&id)?.members.contains_key(&sender);
         if !is_member && matches!(target, Target::Announcement(_)) {
+            self.check_not_archived(&id)?;
             self.check_not_importing(&id)?;
             self.check_exist([&sender])?;
         } else {
@@ -117,6 +120,7 @@ impl Model {
             self.governed.consents.set(&id, &sender, true);
         }
         self.protect_files((&sender, &id), &extras);
+        self.quieten(&sender, &id, &mut extras);
         self.users.entry(sender.clone()).or_default();
         self.threads.record_send(&id, seq, &extras);
         let ttl_ms = ttl_ms.into_iter().chain(self.new_ttl_ms(&id)).min();
@@ -190,7 +194,7 @@ impl Model {
             return Err(Rejection::NotAMember);
         }
         if !is_recall {
-            self.check_muted(&user, id)?;
+            self.check_contributor(&user, id)?;
         }
         if is_recall && !by_backend {
             self.check_controls(&user, id, Permission::Recall)?;
@@ -205,7 +209,7 @@ impl Model {
         }
         let (is_stopped, detects_rewrites) =
             (self.threads.stopped.contains(&(id.clone(), seq)), self.threads.supports_stops);
-        let versions = self.field_versions(id, seq);
+        let (versions, old_version) = (self.field_versions(id, seq), self.version_of(id, seq));
         let is_users = self.safeguards.are_active && !by_backend && !self.governed.by_backend;
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
@@ -249,8 +253,10 @@ impl Model {
         if event.is_some() {
             self.governed.record_change(id, seq);
         }
-        if !is_recall {
-            self.finish_edit(id, (old, versions), true, false);
+        if is_recall {
+            self.preserve(id, (old, old_version), Loss::Recalled);
+        } else {
+            self.finish_edit(id, (old, old_version, versions), true, false);
         }
         self.notify_of_revision(id, seq as usize - 1, ends_streaming);
         let reply = Reply::Revised { seq: self.tail(&user), at_ms };
@@ -275,7 +281,7 @@ impl Model {
         if !self.live(id)?.members.contains_key(user) {
             return Err(Rejection::NotAMember);
         }
-        self.check_muted(user, id)?;
+        self.check_contributor(user, id)?;
         self.check_controls(user, id, Permission::React)?;
         self.check_visible(user, id, seq)?;
         let is_v7 = self.has_v7_permissions;

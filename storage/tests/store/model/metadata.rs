@@ -58,6 +58,11 @@ impl Model {
         if key == MetadataKey::Oldest && !self.supports_purging {
             return Err(unsupported_version());
         }
+        if matches!(key, MetadataKey::QuietHours(_) | MetadataKey::IncomingWebhook(_))
+            && !self.safeguards.are_active
+        {
+            return Err(unsupported_version());
+        }
         if matches!(key, MetadataKey::WebhookBacklog(_)) {
             self.large_deletions.ok_if_supported()?;
         }
@@ -77,7 +82,9 @@ impl Model {
         {
             self.access_state.push_owners.insert(token.clone(), (user.clone(), device.clone()));
         }
-        if let MetadataKey::User(user) | MetadataKey::Queue(user) = &key {
+        if let MetadataKey::User(user) | MetadataKey::Queue(user) | MetadataKey::QuietHours(user) =
+            &key
+        {
             self.check_exist([user])?;
             self.users.entry(user.clone()).or_default();
         }
@@ -127,6 +134,8 @@ impl Model {
             | MetadataKey::User(_)
             | MetadataKey::Queues
             | MetadataKey::Queue(_)
+            | MetadataKey::QuietHours(_)
+            | MetadataKey::IncomingWebhook(_)
             | MetadataKey::Oldest => true,
             MetadataKey::Webhook(id)
             | MetadataKey::WebhookDrops(id)

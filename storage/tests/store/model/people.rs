@@ -144,6 +144,7 @@ impl Model {
             return Err(forbidden());
         }
         self.is_allowed(actor, id, Permission::Remove)?;
+        self.check_no_guest(actor.user())?;
         let now_ms = self.now_ms;
         let exists = self.check_exist_since_v6([user]);
         let conversation = self.live(id)?;
@@ -180,11 +181,9 @@ impl Model {
                 }
                 self.set_trace(user, Trace::Banned(id.clone()), on);
                 if role.is_some() {
-                    self.remove_members(
-                        id,
-                        &BTreeSet::from([user.clone()]),
-                        MemberChange::Removed,
-                    )?;
+                    let departed = BTreeSet::from([user.clone()]);
+                    self.remove_members(id, &departed, MemberChange::Removed)?;
+                    self.note_members(id, actor.user(), "removed", &departed);
                 }
             }
         }
@@ -203,6 +202,7 @@ impl Model {
         self.live(id)?;
         if let Actor::User(user) = actor {
             let role = self.role(user, id)?;
+            self.check_not_archived(id)?;
             if !self.check_controls(user, id, Permission::Pin)?
                 && !is_permitted(&self.conversations[id], role, |terms| terms.change)
             {

@@ -24,6 +24,8 @@ pub(crate) struct AccessState {
     pub(crate) admins: BTreeMap<UserId, AdminAccess>,
     pub(crate) revocations: BTreeMap<UserId, u64>,
     pub(crate) limits: BTreeMap<UserId, Bytes>,
+    /// The guests whose end is yet to be announced, by its time.
+    pub(super) guest_ends: BTreeSet<(u64, UserId)>,
     pub(crate) signed_out: BTreeMap<(UserId, DeviceId), u64>,
     pub(crate) push_owners: BTreeMap<Bytes, (UserId, DeviceId)>,
     pub(crate) mentions_only: BTreeSet<(UserId, ConversationId)>,

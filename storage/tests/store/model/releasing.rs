@@ -5,6 +5,7 @@
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
 use roost_storage::conversations::ConversationKind;
 use roost_storage::governance::Permission;
+use roost_storage::legal_holds::Loss;
 use roost_storage::members::MAX_MEMBERS_TOLD_OF_CHANGES;
 use roost_storage::messages::{MAX_TTL_MS, Message};
 use roost_storage::model::ConversationId;
@@ -65,6 +66,7 @@ impl Model {
         let kind = self.live(id)?.kind;
         if let Actor::User(user) = actor {
             let role = self.live(id)?.members.get(user).ok_or(Rejection::NotAMember)?.0;
+            self.check_no_guest([user])?;
             self.check_muted(user, id)?;
             let is_shared = kind == ConversationKind::Direct && !self.controls(id).is_managed();
             if !self.check_controls(user, id, Permission::Delete)? && !is_shared && !role.runs() {
@@ -76,10 +78,22 @@ impl Model {
         if awaits_delivery && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
             return Err(too_large());
         }
-        let (shown_ms, is_v6) = (self.visibility_time_ms(), self.cleanup.is_supported);
-        let old = self.live(id)?.retention;
+        let by_backend = actor.user().is_none() || self.governed.by_backend;
+        self.check_choice(by_backend)?;
         let (requested, retention) = (retention, self.stored_retention(actor, id, retention)?);
         let new_ttl_ms = requested.ttl_ms().filter(|_| requested != retention);
+        self.record_choice(id, requested, by_backend);
+        self.store_retention(id, retention, new_ttl_ms)
+    }
+
+    pub(super) fn store_retention(
+        &mut self,
+        id: &ConversationId,
+        retention: Retention,
+        new_ttl_ms: Option<u64>,
+    ) -> Outcome {
+        let (shown_ms, is_v6) = (self.visibility_time_ms(), self.cleanup.is_supported);
+        let old = self.live(id)?.retention;
         let old_ttl_ms = self.safeguards.new_ttls.remove(id);
         self.safeguards.new_ttls.extend(new_ttl_ms.map(|ms| (id.clone(), ms)));
         if old == retention {
@@ -129,6 +143,7 @@ impl Model {
         }
         let (soft_deleted_seq, lifetimes) =
             (conversation.soft_deleted_seq as u64, conversation.lifetimes());
+        let mut lost = Vec::new();
         for message in &mut conversation.messages[first as usize - 1..last as usize] {
             let is_expired = |ends_ms| ends_ms + EXPIRED_KEPT_MS <= now_ms;
             // Only the message's own TTL counts, since the conversation's retention may be extended.
@@ -138,7 +153,7 @@ impl Model {
                 .filter(|ends_ms| Some(*ends_ms) != retention_end_ms);
             if message.seq <= soft_deleted_seq || own_ms.is_some_and(is_expired) {
                 let key = (id.clone(), message.seq as usize - 1);
-                conversation.erased_content.insert(key.1);
+                lost.push(key.1);
                 self.uploads.messages.remove(&key);
                 self.threads.stored.remove(&key);
             }
@@ -146,6 +161,8 @@ impl Model {
                 *message = message.emptied();
             }
         }
+        self.preserve_all(id, lost.clone(), Loss::Expired);
+        self.conversations.get_mut(id).unwrap().erased_content.extend(lost);
         Ok(Reply::Deleted)
     }
 
@@ -166,6 +183,11 @@ impl Model {
         }
         let conversation = self.conversations.get(id).ok_or_else(no_conversation)?;
         let to = to.min(conversation.purged_seq as u64 + RELEASED_PER_COMMAND);
+        self.preserve_all(
+            id,
+            conversation.purged_seq..conversation.messages.len().min(to as usize),
+            Loss::Released,
+        );
         self.release_files(id, to as usize);
         self.threads.stored.retain(|(of, index)| of != id || *index as u64 >= to);
         let conversation = self.conversations.get_mut(id).unwrap();

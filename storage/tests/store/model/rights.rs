@@ -53,7 +53,7 @@ impl Model {
 
     /// Refuses a member who may not write.
     pub(super) fn check_writer(&self, user: &UserId, id: &ConversationId) -> Result<(), Rejection> {
-        self.check_muted(user, id)?;
+        self.check_contributor(user, id)?;
         let known = &self.conversations[id];
         let is_allowed = self.check_controls(user, id, Permission::Write)?
             || is_permitted(known, known.role_at(user, self.now_ms), |terms| terms.write);

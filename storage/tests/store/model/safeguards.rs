@@ -7,6 +7,7 @@ use roost_storage::command::{Actor, Rejection};
 use roost_storage::conversations::ConversationKind;
 use roost_storage::files::{FILES_PER_STEP, FileId, Keeping};
 use roost_storage::governance::{Allowed, Permission};
+use roost_storage::legal_holds::Loss;
 use roost_storage::members::Role;
 use roost_storage::messages::{Message, Progress};
 use roost_storage::model::{ConversationId, UserId};
@@ -87,7 +88,7 @@ impl Model {
 
     /// Refuses a removal by the uploader.
     pub(super) fn check_file_removal(&self, user: &UserId, file: FileId) -> Result<(), Rejection> {
-        let (uploads, record) = (&self.uploads, &self.uploads.all[&file].0);
+        let record = &self.uploads.all[&file].0;
         if !self.safeguards.are_active {
             return if self.governed.protected_files.contains(&file) {
                 Err(forbidden())
@@ -101,6 +102,38 @@ impl Model {
         if self.safeguards.is_indexing {
             return Err(unsupported_version());
         }
+        let is_kept = self.conversations_with(file).into_iter().any(|id| {
+            match self.controls(id).who(Permission::Recall) {
+                Some(Allowed::Admins) => !self.role(user, id).is_ok_and(Role::runs),
+                who => who == Some(Allowed::Backend),
+            }
+        });
+        if is_kept || self.predates_index(file) { Err(forbidden()) } else { Ok(()) }
+    }
+
+    /// Refuses anybody's removal of a file that a legal hold may need.
+    pub(super) fn check_file_not_preserved(&self, file: FileId) -> Result<(), Rejection> {
+        let is_held = matches!(self.uploads.all[&file].0.keeping, Keeping::Held(_));
+        let may_be_needed = is_held
+            && !self.compliance.holds.is_empty()
+            && (self.safeguards.is_indexing
+                || self.predates_index(file)
+                || self.conversations_with(file).into_iter().any(|id| self.is_under_hold(id)));
+        if may_be_needed || self.compliance.files().any(|it| it == file) {
+            Err(forbidden())
+        } else {
+            Ok(())
+        }
+    }
+
+    fn predates_index(&self, file: FileId) -> bool {
+        self.uploads.all[&file].0.upload.file.size > 0
+            && !self.lifecycle.completed.contains_key(&file)
+    }
+
+    /// The conversations that show a file.
+    fn conversations_with(&self, file: FileId) -> Vec<&ConversationId> {
+        let uploads = &self.uploads;
         let shows = |(id, index): &&(ConversationId, usize)| {
             let files = self.conversations[id].messages[*index].files();
             files.iter().any(|it| it.id == file || it.thumbnail == Some(file))
@@ -108,14 +141,7 @@ impl Model {
         let delivered = uploads.delivered.iter().filter(|(_, it)| it.files.contains(&file));
         let messages = uploads.messages.iter().filter(shows).chain(delivered.map(|(key, _)| key));
         let pictures = uploads.pictures.iter().filter(|(_, it)| **it == file).map(|(id, _)| id);
-        let is_kept = messages.map(|(id, _)| id).chain(pictures).any(|id| {
-            match self.controls(id).who(Permission::Recall) {
-                Some(Allowed::Admins) => !self.role(user, id).is_ok_and(Role::runs),
-                who => who == Some(Allowed::Backend),
-            }
-        });
-        let is_old = record.upload.file.size > 0 && !self.lifecycle.completed.contains_key(&file);
-        if is_kept || is_old { Err(forbidden()) } else { Ok(()) }
+        messages.map(|(id, _)| id).chain(pictures).collect()
     }
 
     /// The versions in which a message's body and data last changed.
@@ -124,11 +150,11 @@ impl Model {
         known.copied().unwrap_or([self.version_of(id, seq); 2])
     }
 
-    /// Completes the edit of a message that was `old`, with these versions of its fields.
+    /// Completes the edit of a message that was `old`, with its version and those of its fields.
     pub(super) fn finish_edit(
         &mut self,
         id: &ConversationId,
-        (old, mut versions): (Message, [u64; 2]),
+        (old, old_version, mut versions): (Message, u64, [u64; 2]),
         has_body: bool,
         restarts: bool,
     ) {
@@ -139,6 +165,9 @@ impl Model {
         let new = &mut self.conversations.get_mut(id).unwrap().messages[old.seq as usize - 1];
         let former_answers = &mut self.safeguards.former_answers;
         let data = |it: &Message| it.more.clone().unwrap_or_default().extras.data;
+        let only_grows = old.progress() == Progress::Streaming
+            && new.progress() != Progress::Streaming
+            && new.body.starts_with(&old.body);
         match new.progress() {
             _ if restarts && old.progress() != Progress::Streaming && !is_blank(&old) => {
                 former_answers.insert(key.clone(), old.clone());
@@ -166,6 +195,10 @@ impl Model {
         if data(&old) != data(new) {
             versions[1] = version;
         }
+        let is_lost = old.body != new.body && !only_grows || data(&old) != data(new);
         self.safeguards.field_versions.insert(key, versions);
+        if is_lost {
+            self.preserve(id, (old, old_version), Loss::Edited);
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use roost_storage::command::{Actor, Command, Outcome, Rejection, Reply, Retired};
 use roost_storage::governance::Permission;
+use roost_storage::messages::MAX_MENTIONS;
 use roost_storage::messages::{
     Amendment, Extras, MAX_BODY_BYTES, MAX_OWN_UNREAD, Message, PostRequest, Progress,
     REPLY_LOOKBACK, Replies, StreamingEnd, Target, Tone, VersionedEdit,
@@ -96,7 +97,11 @@ impl Threads {
 pub(super) fn check_new(extras: &Extras) -> Result<(), Rejection> {
     let has_ended =
         matches!(extras.progress, Progress::Finished { .. } | Progress::Interrupted { .. });
-    if has_ended || extras.replies != Replies::default() { Err(bad_request()) } else { Ok(()) }
+    if has_ended || extras.replies != Replies::default() || !extras.alerts.is_empty() {
+        Err(bad_request())
+    } else {
+        Ok(())
+    }
 }
 
 pub(super) fn no_root() -> Rejection {
@@ -226,7 +231,10 @@ impl Model {
     }
 
     pub(super) fn amend(&mut self, versioned: VersionedEdit) -> Outcome {
-        let VersionedEdit { end, version, follows, restarts, .. } = versioned;
+        let VersionedEdit { end, version, follows, restarts, mentioned } = versioned;
+        if mentioned.as_ref().is_some_and(|it| it.users.len() > MAX_MENTIONS) {
+            return Err(too_large());
+        }
         let StreamingEnd { edit: amendment, so_far, replaces_shown, is_final, .. } = end;
         let Amendment {
             actor,
@@ -243,7 +251,7 @@ impl Model {
             return Err(too_large());
         }
         data.as_ref().map_or(Ok(()), |data| self.check_message_data(data))?;
-        if body.is_none() && data.is_none() && !interrupts {
+        if body.is_none() && (mentioned.is_some() || data.is_none() && !interrupts) {
             return Err(bad_request());
         }
         let is_text = body.as_ref().is_some_and(|body| str::from_utf8(body).is_ok());
@@ -264,7 +272,7 @@ impl Model {
         if let Some(user) = user {
             self.role(user, &id)?;
             if !only_stops {
-                self.check_muted(user, &id)?;
+                self.check_contributor(user, &id)?;
             }
         }
         self.check_not_importing(&id)?;
@@ -277,6 +285,11 @@ impl Model {
         }) {
             return Err(forbidden());
         }
+        if mentioned.as_ref().is_some_and(|it| it.all)
+            && !message.more.as_ref().is_some_and(|it| it.extras.mention_all)
+        {
+            user.map_or(Ok(()), |user| self.check_mention_of_all(user, &id))?;
+        }
         if restarts {
             user.map_or(Ok(()), |user| self.check_writer(user, &id))?;
             let tone = message.more.as_ref().map(|more| more.extras.tone);
@@ -285,15 +298,17 @@ impl Model {
             }
         }
         let followed = follows.and_then(|it| Some(self.remembered(&requester, &it)?.number));
-        let (current, before) =
-            (self.version_of(&id, seq), (message.clone(), self.field_versions(&id, seq)));
+        let (current, before) = (
+            self.version_of(&id, seq),
+            (message.clone(), self.version_of(&id, seq), self.field_versions(&id, seq)),
+        );
         let replaced = [body.is_some() || interrupts, data.is_some()];
         let replaces_nothing_newer = self.safeguards.are_active
             && user.is_some()
             && !self.governed.by_backend
             && version < Some(current)
             && (0..2)
-                .all(|field| !replaced[field] || Some(before.1[field]) <= version.max(followed));
+                .all(|field| !replaced[field] || Some(before.2[field]) <= version.max(followed));
         if version.is_some()
             && ![version, followed].contains(&Some(current))
             && !replaces_nothing_newer
@@ -334,6 +349,10 @@ impl Model {
         if restarts {
             let more = message.more.get_or_insert_default();
             (more.edited_at_ms, more.extras.progress) = (restarted_ms, Progress::Streaming);
+        }
+        if let Some(it) = mentioned {
+            let extras = &mut message.more.get_or_insert_default().extras;
+            (extras.mentions, extras.mention_all) = (it.users, it.all);
         }
         if let Some(data) = data {
             message.more.get_or_insert_default().extras.data = data;

@@ -171,8 +171,10 @@ impl Seen {
             PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
                 self.target(target);
                 self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
-                let Extras { reply_to, mentions, data, tone, files, thread, replies, progress } =
+                let Extras { reply_to, mentions, data, tone, files, thread, replies, progress, mention_all, alerts } =
                     extras;
+                self.flag("mention_all", *mention_all);
+                self.flag("has alerts", !alerts.is_empty());
                 self.files(files);
                 self.maybe_number("reply_to", *reply_to);
                 self.size("mentions", mentions.len(), MAX_MENTIONS);
@@ -514,7 +516,13 @@ impl Seen {
             | Command::CreateGoverned { .. }
             | Command::Govern { .. }
             | Command::EditVersion(_) => self.governed(command),
-            Command::TrimStream { conversation } => self.conversation(conversation),
+            Command::SetKind { .. }
+            | Command::SetDefaultRetention(_)
+            | Command::SetLegalHold { .. } => self.administered(command),
+            Command::EndGuests | Command::SweepPreserved => {}
+            Command::TrimStream { conversation } | Command::FollowDefault { conversation } => {
+                self.conversation(conversation)
+            }
             Command::RestoreUser { user } | Command::Retired(Retired::Erase { user }) => {
                 self.user("user", user);
             }

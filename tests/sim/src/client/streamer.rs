@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use roost_protocol::{
-    Append, Body, CompactString, Edit, ErrorCode, Join, MarkRead, Partial, PartialText, Readers,
-    Report, Request, Response, SendMessage, Signal, Target, build,
+    Append, Body, Browse, CompactString, Edit, ErrorCode, Join, MarkRead, Notification, Partial,
+    PartialText, QueryQuietHours, QuietHours, Readers, Report, Request, Response, SendMessage,
+    Signal, Target, build,
 };
 use roost_storage::Fault;
 use roost_storage::command::{Attempt, Command, Reply, Retired};
@@ -214,6 +215,8 @@ impl Streamer {
                 self.check("a signal", &connection.call(signal.into()).await);
             }
             2 | 3 => self.mark_read(connection).await,
+            4 => self.ask_about_notifications(connection).await,
+            5 => drop(self.check("browsing", &connection.call(Browse::default().into()).await)),
             _ => {
                 let seq = self.newest.load(Ordering::Relaxed).max(1);
                 if let Some(found) = self.partial(connection, seq).await
@@ -223,6 +226,29 @@ impl Streamer {
                 }
             }
         }
+    }
+
+    /// Sets quiet hours, which it must then read back, and asks whether a message notifies.
+    async fn ask_about_notifications(&self, connection: &mut Connection) {
+        let hours = build!(QuietHours {
+            from_minute: Some(60),
+            to_minute: Some(120),
+            time_zone: Some("UTC".into())
+        });
+        if !self.check("quiet hours", &connection.request(hours.clone()).await) {
+            return;
+        }
+        if let Ok(found) = connection.request(QueryQuietHours::default()).await
+            && found != hours
+        {
+            self.violate(format!("the quiet hours are {found:?}"));
+        }
+        let (conversation, seq) =
+            (self.conversation.clone(), self.newest.load(Ordering::Relaxed).max(1));
+        self.check(
+            "a notification",
+            &connection.request(build!(Notification { conversation, seq })).await,
+        );
     }
 
     /// Reads the newest message. The listener must then be its only reader, unless it joined later.

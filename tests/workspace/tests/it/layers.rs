@@ -16,7 +16,7 @@ pub(crate) struct Package {
 /// The package whose dependencies only select features, and on which all tests depend.
 pub(crate) const FEATURES: &str = "roost-workspace";
 
-pub(crate) const PACKAGES: [Package; 31] = [
+pub(crate) const PACKAGES: [Package; 32] = [
     Package {
         name: "roost-storage-base",
         folder: "storage/base/",
@@ -76,6 +76,12 @@ pub(crate) const PACKAGES: [Package; 31] = [
         must_not_use: &["axum"],
     },
     Package {
+        name: "roost-slack",
+        folder: "src/slack/",
+        may_import: &[],
+        must_not_use: &["tokio"],
+    },
+    Package {
         name: "roost-backups",
         folder: "src/backups/",
         may_import: &[
@@ -106,6 +112,7 @@ pub(crate) const PACKAGES: [Package; 31] = [
             "roost-api",
             "roost-search",
             "roost-outbound",
+            "roost-slack",
             "roost-reference",
         ],
         must_not_use: &["axum", "hyper", "tokio-tungstenite"],
@@ -228,6 +235,7 @@ pub(crate) const PACKAGES: [Package; 31] = [
             "roost-backups",
             "roost-api",
             "roost-jepsen",
+            "roost-slack",
         ],
         must_not_use: &["axum"],
     },

@@ -1,100 +1,110 @@
 //! Converts a Slack export (<https://slack.com/help/articles/220556107>) into import lines.
 //!
-//! The archive has lists of users and conversations, and a folder for each conversation with a file of entries for each day. Every
-//! entry becomes a message, is counted with the reason why it does not, or is reported as a problem.
+//! Every entry becomes a message, is counted with the reason why it does not, or is reported as a problem. Nobody gets more access
+//! than in Slack.
 
-mod blocks;
+mod archive;
 mod entry;
-mod markup;
+mod fetch;
+mod people;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::fs::File;
-use std::io::{BufReader, Read as _};
-use std::path::Path;
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
-use roost_storage::conversations::MAX_PICTURE_BYTES;
+use clap::Args;
+use roost_slack::{elements, text};
 use roost_storage::messages::MAX_DATA_BYTES;
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization as _;
-use zip::ZipArchive;
 
-use self::entry::{elements, millis, text};
-use super::fields::replace_lone_surrogates;
+use self::archive::{Archive, split};
+use self::entry::millis;
+use self::fetch::Fetching;
+use self::people::{Naming, People};
 use super::findings::Findings;
-use crate::limits::MAX_SLACK_FILE_BYTES;
-
-const USERS: [&str; 2] = ["users.json", "org_users.json"];
-const CONVERSATIONS: [&str; 4] = ["channels.json", "groups.json", "mpims.json", "dms.json"];
 
 /// Takes a line, with the number of the entry that it comes from.
 pub(super) type Sink<'a> = dyn FnMut(&mut Findings, u64, &Value) -> anyhow::Result<()> + 'a;
 
-pub(super) fn convert(
-    path: &Path,
-    findings: &mut Findings,
-    sink: &mut Sink<'_>,
-) -> anyhow::Result<()> {
-    ensure!(
-        !path.is_dir(),
-        "{} is a directory; name the ZIP file, or zip it again",
-        path.display()
-    );
-    let file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
-    let archive = ZipArchive::new(BufReader::new(file));
-    let mut archive =
-        archive.with_context(|| format!("{} is not a complete ZIP file", path.display()))?;
-    let mut files = BTreeMap::new();
-    for index in 0..archive.len() {
-        // Slack's file names are UTF-8, but are not always flagged as such.
-        let name =
-            String::from_utf8_lossy(archive.by_index_raw(index)?.name_raw()).replace('\\', "/");
-        // macOS decomposes accents and Korean syllables, so normalize to NFC.
-        files.insert(name.as_str().nfc().collect::<String>(), index);
+#[derive(Debug, Args)]
+pub(super) struct Source {
+    /// The ZIP file, as it was downloaded
+    #[arg(value_parser = roost_config::path_parser())]
+    pub(super) export: PathBuf,
+    #[command(flatten)]
+    naming: Naming,
+    #[command(flatten)]
+    fetching: Fetching,
+}
+
+impl Source {
+    /// The directory that the paths of files start from.
+    pub(super) fn folder(&self) -> &Path {
+        self.fetching.fetch_files.as_deref().unwrap_or(Path::new("."))
     }
-    let named = |names: &'static [&str]| {
-        files.iter().filter(move |(path, _)| names.contains(&split(path).1))
-    };
-    ensure!(
-        named(&CONVERSATIONS).next().is_some(),
-        "this is no Slack export in JSON: it has no channels.json"
-    );
-    let (number, names, folders, pins, seen) = Default::default();
-    let mut slack = Slack { archive, findings, sink, number, names, folders, pins, seen };
-    for file in named(&USERS) {
-        slack.entries(file, &Slack::user)?;
-    }
-    for file in named(&CONVERSATIONS) {
-        slack.entries(file, &|slack, it| slack.conversation(file.0, it))?;
-    }
-    let mut previous = "";
-    for file in &files {
-        let (folder, name) = split(file.0);
-        let day = name.strip_suffix(".json").filter(|it| it.len() == "2020-01-31".len());
-        if day.is_some_and(|day| day.bytes().all(|it| it.is_ascii_digit() || it == b'-')) {
+
+    pub(super) async fn convert(
+        &self,
+        findings: &mut Findings,
+        sink: &mut Sink<'_>,
+    ) -> anyhow::Result<()> {
+        let mut archive = Archive::open(&self.export)?;
+        let people = People::read(&mut archive, &self.naming, findings)?;
+        findings.verdict(false)?;
+        self.fetching.run(&mut archive, findings).await?;
+        let (users, lists, days) = (
+            archive.named(&archive::USERS),
+            archive.named(&archive::CONVERSATIONS),
+            archive.days(),
+        );
+        let is_organization = archive.named(&["channels.json"]).len() > 1;
+        let (number, names, guests, folders, pins, seen) = Default::default();
+        let fetching = &self.fetching;
+        let mut slack = Slack {
+            archive,
+            findings,
+            sink,
+            people,
+            fetching,
+            is_organization,
+            number,
+            names,
+            guests,
+            folders,
+            pins,
+            seen,
+        };
+        for path in &users {
+            slack.entries(path, &Slack::user)?;
+        }
+        for path in &lists {
+            slack.entries(path, &|slack, it| slack.conversation(path, it))?;
+        }
+        let mut previous = "";
+        for path in &days {
+            let folder = split(path).0;
             if std::mem::replace(&mut previous, folder) != folder {
                 slack.seen.clear();
             }
-            slack.entries(file, &|slack, it| slack.message(folder, it))?;
+            slack.entries(path, &|slack, it| slack.message(folder, it))?;
         }
+        Ok(())
     }
-    Ok(())
-}
-
-/// A path's folder, with its slash, and its name.
-fn split(path: &str) -> (&str, &str) {
-    path.split_at(path.rfind('/').map_or(0, |slash| slash + 1))
 }
 
 struct Slack<'a, 'b> {
-    archive: ZipArchive<BufReader<File>>,
+    archive: Archive,
     findings: &'a mut Findings,
     sink: &'a mut Sink<'b>,
+    people: People,
+    fetching: &'a Fetching,
+    /// Whether it has several workspaces, whose public channels are not open to each other.
+    is_organization: bool,
     /// The current entry's number, counted across all files.
     number: u64,
-    /// The names of users and conversations, by ID.
+    /// The names of users and conversations, by Slack's ID.
     names: HashMap<String, String>,
+    guests: HashSet<Value>,
     /// The conversation of each folder, and its users if it is a direct one.
     folders: HashMap<String, (String, Vec<Value>)>,
     /// Pinned messages, as (conversation ID, timestamp).
@@ -106,25 +116,14 @@ struct Slack<'a, 'b> {
 impl Slack<'_, '_> {
     fn entries(
         &mut self,
-        (name, index): (&String, &usize),
+        path: &str,
         take: &dyn Fn(&mut Self, &Value) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let (mut json, unreadable) =
-            (String::new(), || format!("cannot read {name} in the archive"));
-        let file = self.archive.by_index(*index).with_context(unreadable)?;
-        file.take(MAX_SLACK_FILE_BYTES as u64 + 1)
-            .read_to_string(&mut json)
-            .with_context(unreadable)?;
-        ensure!(
-            json.len() <= MAX_SLACK_FILE_BYTES,
-            "{name} is longer than {MAX_SLACK_FILE_BYTES} bytes"
-        );
-        self.findings.enter(self.number, name);
-        let entries: Vec<&RawValue> =
-            serde_json::from_str(json.trim_start_matches('\u{feff}')).with_context(unreadable)?;
-        for entry in entries {
+        let json = self.archive.read(path)?;
+        self.findings.enter(self.number, path);
+        for entry in archive::entries(path, &json)? {
             self.number += 1;
-            match serde_json::from_str(&replace_lone_surrogates(entry.get())) {
+            match entry {
                 Ok(entry) => take(self, &entry)?,
                 Err(why) => self.findings.problem(self.number, format_args!("invalid JSON: {why}")),
             }
@@ -148,21 +147,40 @@ impl Slack<'_, '_> {
     }
 
     fn user(&mut self, it: &Value) -> anyhow::Result<()> {
-        let profile = &it["profile"];
-        let name = [&profile["display_name"], &profile["real_name"], &it["real_name"], &it["name"]]
-            .into_iter()
-            .find_map(text);
-        let picture = text(&profile["image_192"]).filter(|url| url.len() <= MAX_PICTURE_BYTES);
-        if text(&it["id"]).is_some_and(|id| !self.register_name(id, name)) {
+        if text(&it["id"]).is_some_and(|id| !self.register_name(id, people::name_of(it))) {
             return Ok(());
         }
-        self.emit("user", json!({ "id": it["id"], "name": name, "picture": picture }))
+        self.guests.extend(people::is_guest(it).then(|| it["id"].clone()));
+        let line = self.people.line(it, self.findings);
+        self.emit("user", line)
+    }
+
+    /// The settings of a group, by the list that has it.
+    fn terms(&mut self, list: &str, it: &Value) -> Value {
+        let mut terms = json!({ "notices": true, "quiet_threads": true });
+        if matches!(list, "mpims.json" | "dms.json") {
+            // In Slack, nobody owns it or adds to it.
+            (terms["managed"], terms["add"]) = (true.into(), "backend".into());
+        } else if list == "channels.json" && it["is_private"] != true {
+            match self.is_organization {
+                true => self.findings.count("Slack public channels that stay private, since the export has several workspaces"),
+                false => (terms["join"], terms["listed"]) = ("anyone".into(), true.into()),
+            }
+        }
+        if it["is_archived"] == true {
+            terms["archived"] = true.into();
+        }
+        if it["properties"]["posting_restricted_to"].is_object() {
+            terms["write"] = "admins".into();
+        }
+        terms
     }
 
     fn conversation(&mut self, list: &str, it: &Value) -> anyhow::Result<()> {
         let ((root, list), id, name) =
             (split(list), text(&it["id"]).unwrap_or_default(), text(&it["name"]));
-        let mut members: Vec<Value> = elements(&it["members"]).cloned().collect();
+        let mut members: Vec<Value> =
+            elements(&it["members"]).map(|it| self.people.id(it)).collect();
         members.sort_by(|a, b| a.as_str().cmp(&b.as_str()));
         members.dedup();
         let is_direct = list == "dms.json" && matches!(members.len(), 1 | 2);
@@ -187,9 +205,7 @@ impl Slack<'_, '_> {
         // The name of a direct message between several users is only a list of their handles.
         line["name"] = name.filter(|_| list != "mpims.json").into();
         for field in ["topic", "purpose"] {
-            match text(&it[field]["value"])
-                .map(|it| markup::plain(it, &self.names, &mut Vec::new()))
-            {
+            match text(&it[field]["value"]).map(|it| roost_slack::plain(it, &self.names)) {
                 Some(text) if field.len() + text.len() <= MAX_DATA_BYTES / 2 => {
                     line["data"][field] = text.into();
                 }
@@ -199,16 +215,22 @@ impl Slack<'_, '_> {
                 None => {}
             }
         }
-        if it["is_archived"] == true {
-            line["terms"]["write"] = "admins".into();
-        }
-        self.emit("conversation", line)?;
+        line["terms"] = self.terms(list, it);
+        let creator = (line["terms"]["managed"] != true).then(|| self.people.id(&it["creator"]));
         // Slack lists nobody in an archived channel.
-        if members.is_empty() {
-            members.extend(text(&it["creator"]).map(Value::from));
+        if members.is_empty()
+            && line["terms"]["listed"] == true
+            && !self.guests.contains(&it["creator"])
+        {
+            members.extend(creator.clone().filter(Value::is_string));
         }
+        self.findings.add(
+            "Slack channels without members, which nobody reads until one is added",
+            (members.is_empty() && line["terms"]["listed"] != true).into(),
+        );
+        self.emit("conversation", line)?;
         for user in members {
-            let role = (user == it["creator"]).then_some("owner");
+            let role = (Some(&user) == creator.as_ref()).then_some("owner");
             self.emit("member", json!({ "conversation": id, "user": user, "role": role }))?;
         }
         Ok(())
@@ -237,16 +259,22 @@ impl Slack<'_, '_> {
         } else if !self.seen.insert(ts.into()) {
             self.findings.count("Slack entries left out as repetitions");
         } else {
-            let mut line = entry::message(it, &self.names, self.findings);
+            let mut line =
+                entry::message(it, (&self.names, &self.people, self.fetching), self.findings);
             // Bots and the users of other workspaces are in no list.
             let name =
                 [&it["user_profile"]["real_name"], &it["bot_profile"]["name"], &it["username"]]
                     .into_iter()
                     .find_map(text);
-            if name.is_some()
-                && text(&line["sender"]).is_some_and(|id| self.register_name(id, name))
+            if name.is_some() && entry::sender_of(it).is_some_and(|id| self.register_name(id, name))
             {
-                self.emit("user", json!({ "id": line["sender"], "name": name }))?;
+                let is_bot = text(&it["bot_id"]).is_some() && it["user_profile"].is_null()
+                    || line["sender"] == "USLACKBOT";
+                let is_guest = !is_bot && self.people.are_listed();
+                self.emit(
+                    "user",
+                    json!({ "id": line["sender"], "name": name, "bot": is_bot, "guest": is_guest }),
+                )?;
             }
             if !users.is_empty() && !users.contains(&line["sender"]) {
                 line["system"] = true.into();

@@ -71,8 +71,18 @@ impl Seen {
     pub(super) fn full_delivery(&mut self, id: &WebhookId, ends: (u64, u64), all: &[FullAnswer]) {
         self.delivery(id, ends, all.iter().map(|full| &full.answer));
         for FullAnswer { answer: _, extras } in all {
-            let Extras { reply_to, mentions, data, tone, files, thread, replies, progress } =
-                extras;
+            let Extras {
+                reply_to,
+                mentions,
+                data,
+                tone,
+                files,
+                thread,
+                replies,
+                progress,
+                mention_all: _,
+                alerts: _,
+            } = extras;
             variant!(self, "has files", files, Files::None, Files::Asked(_), Files::Attached(_));
             self.maybe_number("reply_to", *reply_to);
             self.size("answer.mentions", mentions.len(), MAX_MENTIONS);

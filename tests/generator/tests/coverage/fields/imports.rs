@@ -75,9 +75,10 @@ impl Seen {
             Import::AdoptUnchanged { .. } => "unchanged",
             Import::ReplaceProfile { .. } => "profile",
             Import::Restrict { .. } => "restrict",
+            Import::Hold { .. } => "hold",
         };
         if self.current.is_some_and(|(_, is_accepted)| is_accepted) {
-            let all = "user contact block request remark direct keyed messages open members cancel details discard conditional adopt unchanged profile restrict governed pair";
+            let all = "user contact block request remark direct keyed messages open members cancel details discard conditional adopt unchanged profile restrict governed pair hold";
             self.value("accepted", variant, &Vec::from_iter(all.split(' ')));
         }
     }

@@ -76,6 +76,8 @@ impl Seen {
             MetadataKey::WebhookDrops(_),
             MetadataKey::WebhookBacklog(_),
             MetadataKey::Badge(..),
+            MetadataKey::QuietHours(_),
+            MetadataKey::IncomingWebhook(_),
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Each node's index of names: a cache of the stored profiles, in pages of consecutive user IDs.
+//! Each node's index of names: a cache of the stored profiles or listed conversations, in pages of consecutive IDs.
 //!
 //! A search reads the pages that are missing or have changed, so the first one after a start takes longer. Pages beyond
 //! the index's share of memory are read again by every search.
@@ -7,44 +7,54 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::ops::Bound::{Excluded, Unbounded};
 
 use parking_lot::Mutex;
-use roost_search::{NameMatch, NamePage, NameQuery, is_visible_name};
+use roost_protocol::CompactString;
+use roost_search::{NameMatch, NamePage, NameQuery};
 use roost_storage::Fault;
-use roost_storage::model::UserId;
 use roost_storage::store::View;
 
-use crate::profiles::stored::decode_profile;
-
-/// Profiles in a page. A change of one makes the next search read them all.
-const PAGE_PROFILES: usize = 256;
+/// Names in a page. A change of one makes the next search read them all.
+const PAGE_NAMES: usize = 256;
 /// Beyond this many changes between two searches, all pages are dropped.
 const MAX_CHANGES: usize = 4_096;
 
+/// IDs in ascending order, each with its name if it has one.
+pub(crate) type Named = Vec<(CompactString, Option<CompactString>)>;
+
+/// What an index holds.
+#[derive(Debug)]
+pub(crate) struct Source {
+    /// Reads so many after an ID.
+    pub(crate) read: fn(&View<'_>, Option<&str>, usize) -> Result<Named, Fault>,
+    pub(crate) has_id_words: bool,
+}
+
 #[derive(Debug)]
 pub(crate) struct Index {
+    source: Source,
     max_bytes: usize,
     /// Locked during a search.
     pages: Mutex<Pages>,
-    /// The users whose profiles have changed since the last search began; `None` for all.
-    changed: Mutex<Option<BTreeSet<UserId>>>,
+    /// The IDs whose names have changed since the last search began; `None` for all.
+    changed: Mutex<Option<BTreeSet<CompactString>>>,
 }
 
 #[derive(Debug, Default)]
 struct Pages {
     /// By the ID after which each begins. It ends with the next one's.
-    all: BTreeMap<Option<UserId>, Option<NamePage>>,
+    all: BTreeMap<Option<CompactString>, Option<NamePage>>,
     bytes: usize,
 }
 
 impl Index {
-    pub(crate) fn within(max_bytes: usize) -> Self {
-        Self { max_bytes, pages: Mutex::default(), changed: Mutex::default() }
+    pub(crate) fn new(source: Source, max_bytes: usize) -> Self {
+        Self { source, max_bytes, pages: Mutex::default(), changed: Mutex::default() }
     }
 
-    /// A user's profile has changed in the store.
-    pub(crate) fn changed(&self, user: &UserId) {
+    /// A name may have changed in the store.
+    pub(crate) fn changed(&self, id: &str) {
         let mut changed = self.changed.lock();
-        if let Some(users) = changed.as_mut().filter(|users| users.len() < MAX_CHANGES) {
-            users.insert(user.clone());
+        if let Some(ids) = changed.as_mut().filter(|ids| ids.len() < MAX_CHANGES) {
+            ids.insert(id.into());
         } else {
             *changed = None;
         }
@@ -54,7 +64,7 @@ impl Index {
         *self.changed.lock() = None;
     }
 
-    /// Visits the pages of all users who have a name. It blocks.
+    /// Visits all pages. It blocks.
     pub(super) fn visit(
         &self,
         view: &View<'_>,
@@ -64,7 +74,7 @@ impl Index {
         // Before any read, so that a change during one is seen by the next search.
         let changed = self.changed.lock().replace(BTreeSet::new());
         match changed {
-            Some(users) => users.into_iter().for_each(|user| pages.forget(user)),
+            Some(ids) => ids.into_iter().for_each(|id| pages.forget(id)),
             None => *pages = Pages::default(),
         }
         let mut after = None;
@@ -72,7 +82,7 @@ impl Index {
             if let Some(Some(page)) = pages.all.get(&after) {
                 visit(page)?;
             } else {
-                let page = pages.read(view, after.as_ref())?;
+                let page = pages.read((&self.source, view), after.as_ref())?;
                 visit(&page)?;
                 if pages.bytes + page.bytes() <= self.max_bytes {
                     pages.bytes += page.bytes();
@@ -87,31 +97,32 @@ impl Index {
 
 impl Pages {
     /// The last ID of the page that begins after this one; `None` for the last page.
-    fn last_of(&self, after: Option<UserId>) -> Option<UserId> {
+    fn last_of(&self, after: Option<CompactString>) -> Option<CompactString> {
         self.all.range((Excluded(after), Unbounded)).next().and_then(|(last, _)| last.clone())
     }
 
-    /// Drops the page that has this user.
-    fn forget(&mut self, user: UserId) {
-        let page = self.all.range_mut(..Some(user)).next_back().and_then(|(_, page)| page.take());
+    /// Drops the page that has this ID.
+    fn forget(&mut self, id: CompactString) {
+        let page = self.all.range_mut(..Some(id)).next_back().and_then(|(_, page)| page.take());
         self.bytes -= page.map_or(0, |page| page.bytes());
     }
 
     /// Reads a page. If it has grown, its second half becomes another.
-    fn read(&mut self, view: &View<'_>, after: Option<&UserId>) -> Result<NamePage, Fault> {
-        let mut profiles = view.profiles_after(after, 2 * PAGE_PROFILES)?;
+    fn read(
+        &mut self,
+        (source, view): (&Source, &View<'_>),
+        after: Option<&CompactString>,
+    ) -> Result<NamePage, Fault> {
+        let mut all = (source.read)(view, after.map(CompactString::as_str), 2 * PAGE_NAMES)?;
         if let Some(last) = self.last_of(after.cloned()) {
-            profiles.retain(|(user, _)| *user <= last);
+            all.retain(|(id, _)| *id <= last);
         }
-        if profiles.len() == 2 * PAGE_PROFILES {
-            profiles.truncate(PAGE_PROFILES);
-            self.all.insert(profiles.last().map(|(user, _)| user.clone()), None);
+        if all.len() == 2 * PAGE_NAMES {
+            all.truncate(PAGE_NAMES);
+            self.all.insert(all.last().map(|(id, _)| id.clone()), None);
         }
-        let named = profiles.iter().filter_map(|(user, record)| {
-            Some((user, decode_profile(record)?.name.filter(|name| is_visible_name(name))?))
-        });
-        let named: Vec<_> = named.collect();
-        Ok(NamePage::of(named.iter().map(|(user, name)| (user.as_str(), name.as_str()))))
+        let named = all.iter().filter_map(|(id, name)| Some((id.as_str(), name.as_deref()?)));
+        Ok(if source.has_id_words { NamePage::of(named) } else { NamePage::of_names(named) })
     }
 }
 

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::entry::{elements, text};
+use crate::json::{elements, text};
 
 /// The fields whose strings are shown, in reading order. Other strings are IDs, styles and the addresses of icons.
 const VISIBLE_FIELDS: [&str; 22] = [
@@ -34,14 +34,25 @@ const VISIBLE_FIELDS: [&str; 22] = [
 const HIDDEN_FIELDS: [&str; 3] = ["confirm", "style", "workflow"];
 
 /// Appends a line for each text.
-pub(super) fn collect_text(value: &Value, lines: &mut Vec<String>) {
+pub(crate) fn collect_text(value: &Value, lines: &mut Vec<String>) {
     let Some(object) = value.as_object() else {
         return elements(value).for_each(|it| collect_text(it, lines));
     };
     let (kind, before) = (text(&value["type"]).unwrap_or_default(), lines.len());
     match kind {
-        "rich_text_section" | "rich_text_quote" | "rich_text_preformatted" => {
-            lines.push(elements(&value["elements"]).map(inline).collect());
+        "rich_text_section" => lines.push(rich(value)),
+        "rich_text_quote" => lines.extend(rich(value).lines().map(|line| format!("&gt; {line}"))),
+        "rich_text_preformatted" => lines.push(format!("```{}```", rich(value))),
+        "rich_text_list" => {
+            let indent = "    ".repeat(value["indent"].as_u64().unwrap_or(0).min(8) as usize);
+            for (number, item) in (1..).zip(elements(&value["elements"])) {
+                let sign = if value["style"] == "ordered" {
+                    format!("{number}.")
+                } else {
+                    "•".to_owned()
+                };
+                lines.push(format!("{indent}{sign} {}", rich(item)));
+            }
         }
         "plain_text" | "raw_text" | "markdown" => {
             lines.extend(text(&value["text"]).map(|it| it.replace('<', "&lt;")));
@@ -50,12 +61,20 @@ pub(super) fn collect_text(value: &Value, lines: &mut Vec<String>) {
         _ => {
             // The value of a button or an option is the app's own data.
             let has_label = object.contains_key("text");
-            for field in VISIBLE_FIELDS
-                .iter()
-                .filter(|name| **name != "value" || !has_label)
-                .map(|name| &value[name])
-            {
-                match field {
+            let link = text(&value["title_link"])
+                .filter(|it| text(&value["title"]).is_some() && !it.contains([' ', '|', '<', '>']));
+            let is_shown = |name: &&str| {
+                (*name != "value" || !has_label) && (*name != "title_link" || link.is_none())
+            };
+            for name in VISIBLE_FIELDS.into_iter().filter(is_shown) {
+                match &value[name] {
+                    Value::String(title) if name == "title" && link.is_some() => {
+                        let link = link.unwrap_or_default();
+                        lines.push(format!(
+                            "<{link}|{}>",
+                            title.replace('<', "&lt;").replace('>', "&gt;").replace('\n', " ")
+                        ));
+                    }
                     Value::String(text) if !text.is_empty() => lines.push(text.clone()),
                     Value::Number(number) => lines.push(number.to_string()),
                     nested => collect_text(nested, lines),
@@ -91,6 +110,20 @@ fn row(cells: &Value) -> String {
     }
 }
 
+/// A paragraph of rich text, with its styles as signs around the words.
+fn rich(paragraph: &Value) -> String {
+    let styled = |it: &Value| {
+        let all = inline(it);
+        let signs = [("code", "`"), ("strike", "~"), ("italic", "_"), ("bold", "*")];
+        let signs =
+            signs.iter().filter(|(style, _)| it["style"][style] == true && !all.trim().is_empty());
+        let words =
+            signs.fold(all.trim().to_owned(), |words, (_, sign)| format!("{sign}{words}{sign}"));
+        all.replacen(all.trim(), &words, 1)
+    };
+    elements(&paragraph["elements"]).map(styled).collect()
+}
+
 /// One element of rich text.
 fn inline(it: &Value) -> String {
     let field = |name: &str| {
@@ -107,7 +140,7 @@ fn inline(it: &Value) -> String {
         "broadcast" => format!("<!{}>", field("range")),
         "link" => format!("<{}|{}>", field("url"), field("text")),
         "emoji" => {
-            super::markup::reaction(&it["skin_tone"].as_u64().map_or_else(
+            crate::reaction(&it["skin_tone"].as_u64().map_or_else(
                 || field("name"),
                 |tone| format!("{}::skin-tone-{tone}", field("name")),
             ))

@@ -9,14 +9,14 @@ use xxhash_rust::xxh3::xxh3_64;
 /// In a larger conversation, looking up the candidates costs less than listing the members.
 const MAX_LISTED_MEMBERS: usize = 8_000;
 /// So many users are listed faster than a pass through a large index.
-pub(super) const FEW_USERS: usize = 10_000;
+pub(crate) const FEW_USERS: usize = 10_000;
 /// With more users, the filter would admit nearly everybody.
-pub(super) const MANY_USERS: usize = 64 * FILTER_WORDS;
+pub(crate) const MANY_USERS: usize = 64 * FILTER_WORDS;
 /// The filter's size: 64 KiB.
 const FILTER_WORDS: usize = 8 * 1024;
 
 /// The members of some conversations, and further users. It may also have a few others.
-pub(super) struct Circle {
+pub(crate) struct Circle {
     /// One bit for the hash of each listed user.
     filter: Vec<u64>,
     /// The users who were listed, with repeats.
@@ -35,13 +35,13 @@ impl Circle {
         Self { filter: vec![0; FILTER_WORDS], listed: 0, large: Vec::new() }
     }
 
-    pub(super) fn of_conversation(view: &View<'_>, id: &ConversationId) -> Result<Self, Fault> {
+    pub(crate) fn of_conversation(view: &View<'_>, id: &ConversationId) -> Result<Self, Fault> {
         let mut circle = Self::new();
         circle.add_members(view, id.clone()).map(|()| circle)
     }
 
     /// A user's relations, and with `has_members` those who share a conversation; `None` if they are more than `max_users`.
-    pub(super) fn of_user(
+    pub(crate) fn of_user(
         view: &View<'_>,
         (user, has_members): (&UserId, bool),
         max_users: usize,
@@ -90,7 +90,7 @@ impl Circle {
         Ok(())
     }
 
-    pub(super) fn may_have(&self, view: &View<'_>, user: &str) -> Result<bool, Fault> {
+    pub(crate) fn may_have(&self, view: &View<'_>, user: &str) -> Result<bool, Fault> {
         let (word, bit) = place(user);
         if self.filter[word] & bit != 0 {
             return Ok(true);
