@@ -57,3 +57,8 @@ export const newAction = (title, options) => new Action({ title: () => say(title
  */
 export const confirmFirst = (title, says, action, run = () => {}) =>
   confirmAction({ title, says, action, explain, run })
+
+/** Fails a change that would wait for a connection, and that a reload would lose. @param {import('../../sdk/roost.js').Roost} client */
+export function requireConnection(client) {
+  if (client.status.value.state !== 'online') throw { code: 'lost' }
+}

@@ -2,7 +2,7 @@
 
 import { pictureFile } from '../../sdk/attachments.js'
 import { el } from '../shared/dom.js'
-import { button, newAction, text } from './parts.js'
+import { button, newAction, requireConnection, text } from './parts.js'
 import { read } from './stored.js'
 import { say } from './words.js'
 
@@ -64,8 +64,7 @@ async function squared(file) {
 
 /** @param {Roost} client @param {() => Promise<Parameters<Roost['setProfile']>[0]>} fields those that change */
 async function change(client, fields) {
-  // The client would wait for a connection without saying so.
-  if (client.status.value.state !== 'online') throw { code: 'lost' }
+  requireConnection(client)
   const changed = await fields()
   const write = async () =>
     client.setProfile({ ...(await client.profiles([client.user]))[client.user], ...changed })

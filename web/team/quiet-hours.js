@@ -2,7 +2,7 @@
 
 import { el } from '../shared/dom.js'
 import { live } from '../shared/language.js'
-import { newAction, text } from './parts.js'
+import { newAction, requireConnection, text } from './parts.js'
 import { say } from './words.js'
 
 /** What is offered at first, in minutes after midnight. */
@@ -50,6 +50,7 @@ export function quietHoursSection(client) {
   }
 
   async function store() {
+    requireConnection(client)
     const [from_minute, to_minute] = [from, to].map(({ valueAsNumber }) =>
       Math.floor(valueAsNumber / MINUTE_MS),
     )

@@ -61,7 +61,12 @@ export function actionsFor(context, pane, row) {
     const body = letters.slice(0, MAX_QUOTE_LENGTH).join('') + (letters.length > MAX_QUOTE_LENGTH ? '…' : '')
     confirm(
       context,
-      { title: say('recallTitle'), text: say('recallText', { body }), action: say('recall') },
+      {
+        title: say('recallTitle'),
+        text: say('recallText', { body }),
+        action: say('recall'),
+        worksOffline: true,
+      },
       async () => pane.attempt(client.recall(message)),
     )
   }

@@ -38,7 +38,7 @@ export function drawAbout(context, channel) {
 }
 
 /** Draws the choice of what notifies. @param {Context} context @param {string} conversation */
-export function levelChoice({ client, say, changed }, conversation) {
+export function levelChoice({ client, say, changed, online }, conversation) {
   const levels = /** @type {(Level)[]} */ (Object.keys(LEVELS))
   const radios = levels.map(() => el('input', { type: 'radio', name: 'level' }))
   /** The user's choice, until the list has it or it has failed. @type {Level | undefined} */
@@ -49,7 +49,7 @@ export function levelChoice({ client, say, changed }, conversation) {
   /** @param {Level} level */
   async function choose(level) {
     const { on, mentions } = LEVELS[level]
-    const save = () => client.setNotifications(conversation, on, { mentions })
+    const save = () => online(() => client.setNotifications(conversation, on, { mentions }))
     chosen = level
     saving = saving.then(save, save)
     try {
@@ -114,7 +114,7 @@ export function drawChannelActions(context, channel, attempt) {
       actionButton(
         'archive',
         say(isArchived ? 'unarchive' : 'archiveChannel'),
-        isArchived ? () => attempt(toggle()) : archive,
+        isArchived ? () => attempt(context.online(toggle)) : archive,
         { part: 'archive' },
       ),
   ]

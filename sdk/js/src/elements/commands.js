@@ -38,8 +38,10 @@ export function commandsFor(context, list) {
     const rows = context.listed().filter(needsReading)
     if (!rows.length) return list.tell(say('nothingUnread'))
     const fields = [el('p', {}, say('markAllReadText', { n: rows.length }))]
-    openFormDialog(context, { title: say('markAllRead'), action: say('markAllRead'), fields }, () =>
-      Promise.all(rows.map(({ id, tail }) => client.read({ conversation: id, seq: tail }))),
+    openFormDialog(
+      context,
+      { title: say('markAllRead'), action: say('markAllRead'), fields, worksOffline: true },
+      () => Promise.all(rows.map(({ id, tail }) => client.read({ conversation: id, seq: tail }))),
     )
   }
 

@@ -27,6 +27,8 @@ const DELETED = /^deleted-[\da-f]+$/
 
 /** How long the UI waits for a queued write to be refused, when online and when offline. */
 const [ONLINE_MS, OFFLINE_MS] = [2_000, 200]
+/** How long a request that the outbox does not keep waits for a connection. */
+const RECONNECT_MS = 3_000
 /** A dialog shows that a request runs once it has taken this long. */
 const SLOW_MS = 400
 /** A longer name of a guest or bot is shortened in a sentence, so that it cannot push its mark out of sight. */
@@ -88,6 +90,23 @@ export class Context {
       return write
     write.catch((error) => error.code === 'closed' || onLateFailure(error))
   }
+
+  /**
+   * Waits briefly for a connection, and fails without one. A request that the outbox does not keep needs it first: it
+   * could not be cancelled while it waits, and a reload would lose it unnoticed.
+   */
+  async connected() {
+    let stop = () => {}
+    const online = new Promise((resolve) => {
+      stop = this.client.status.subscribe(({ state }) => state === 'online' && resolve(true))
+    })
+    const isOnline = await within(RECONNECT_MS, online)
+    stop()
+    if (!isOnline) throw new Error(this.say('whyOffline'))
+  }
+
+  /** Makes a request if the client is `connected`. @template T @param {() => Promise<T>} request */
+  online = (request) => this.connected().then(request)
 
   /** The locale, for dates and numbers. */
   get locale() {

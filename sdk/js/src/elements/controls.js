@@ -22,15 +22,16 @@ export const actionButton = (name, text, onclick, attributes) =>
   h('button', { type: 'button', onclick, ...attributes }, icon(name), h('span', { class: 'who' }, text))
 
 /**
- * A dialog that stays open until `perform` has succeeded. A request cannot be recalled, so a dialog that was closed
- * meanwhile returns if it fails, with what was typed.
+ * A dialog that stays open until `perform` has succeeded. That needs a connection, unless it `worksOffline`. A request
+ * cannot be recalled, so a dialog that was closed meanwhile returns if it fails, with what was typed.
  * @template T
  * @param {Context} context
- * @param {{ title: string, action: string, fields: (Node | false)[], isDestructive?: boolean }} form
+ * @param {{ title: string, action: string, fields: (Node | false)[], isDestructive?: boolean, worksOffline?: boolean }} description
  * @param {() => Promise<T>} perform
  * @param {(result: T) => void} [onSuccess]
  */
-export function openFormDialog(context, { title, action, fields, isDestructive }, perform, onSuccess) {
+export function openFormDialog(context, description, perform, onSuccess) {
+  const { title, action, fields, isDestructive, worksOffline } = description
   const { say } = context
   const failure = el('p', { class: 'failure', role: 'alert' })
   const submit = el('button', { class: `button primary${isDestructive ? ' danger' : ''}` }, action)
@@ -51,8 +52,14 @@ export function openFormDialog(context, { title, action, fields, isDestructive }
     event.preventDefault()
     if (submit.ariaDisabled) return
     failure.textContent = ''
-    showRunning(true)
+    submit.ariaDisabled = 'true'
+    progress.textContent = say('connecting')
+    let isSent = false
     try {
+      if (!worksOffline) await context.connected()
+      if (!dialog.open) return
+      isSent = true
+      showRunning(true)
       const result = await perform()
       if (!dialog.open) return
       dialog.close()
@@ -60,14 +67,14 @@ export function openFormDialog(context, { title, action, fields, isDestructive }
     } catch (error) {
       failure.textContent = context.errorText(error)
       showRunning(false)
-      context.reopen(dialog)
+      if (isSent) context.reopen(dialog)
     }
   }
 }
 
 /**
  * A confirmation dialog for an irreversible action.
- * @param {Context} context @param {{ title: string, text: string, action: string }} question
+ * @param {Context} context @param {{ title: string, text: string, action: string, worksOffline?: boolean }} question
  * @param {() => Promise<unknown>} perform @param {() => void} [onSuccess]
  */
 export const confirm = (context, { text, ...question }, perform, onSuccess) =>

@@ -17,11 +17,12 @@ import { isMuted, may } from './rights.js'
  * @typedef {import('../types.js').Member} Member
  * @typedef {import('./menu.js').Action} Action
  * @typedef {(action: Promise<unknown>) => void} Attempt
+ * @typedef {(request: () => Promise<unknown>) => void} Change
  */
 
 /** @param {Context} context @param {Conversation} opened @param {{ markUnread: () => void, left: () => void }} chat */
 export function openDetails(context, { id, kind, with: other, preview }, chat) {
-  const { client, host, say } = context
+  const { client, host, say, online } = context
   const members = kind === 'direct' || preview ? undefined : new Members(context, id)
   const [drawLevels, drawLink] = [levelChoice(context, id), linkButton(context, id)]
   const rename = () => {
@@ -40,6 +41,8 @@ export function openDetails(context, { id, kind, with: other, preview }, chat) {
     dialog.close()
     chat.left()
   }
+  const mute = (/** @type {boolean} */ on) => online(() => client.setNotifications(id, !on))
+  const pin = (/** @type {boolean} */ pinned) => online(() => client.arrange(id, { pinned }))
   const hide = () => {
     const question = { title: say('hide'), text: say('hideText'), action: say('hideAction') }
     confirm(context, question, () => client.arrange(id, { hidden: true }), left)
@@ -56,6 +59,7 @@ export function openDetails(context, { id, kind, with: other, preview }, chat) {
         title: say('leaveTitle', { title: subject.title }),
         text: say('leaveText'),
         action: say('leave'),
+        worksOffline: true,
       }
       confirm(context, question, () => context.awaitQueued(client.leave(id)), left)
     }
@@ -79,7 +83,7 @@ export function openDetails(context, { id, kind, with: other, preview }, chat) {
         'div',
         { class: 'people' },
         !host.hasChannels &&
-          actionButton('silent', say('muteChat'), () => attempt(client.setNotifications(id, isSilent)), {
+          actionButton('silent', say('muteChat'), () => attempt(mute(!isSilent)), {
             part: 'mute-chat',
             role: 'switch',
             'aria-checked': String(isSilent),
@@ -89,16 +93,11 @@ export function openDetails(context, { id, kind, with: other, preview }, chat) {
         // Pinning and hiding only have an effect on a list.
         ...(context.host.partner
           ? [
-              actionButton(
-                'pin',
-                say('pin'),
-                () => attempt(client.arrange(id, { pinned: !conversation.pinned })),
-                {
-                  part: 'pin',
-                  role: 'switch',
-                  'aria-checked': String(conversation.pinned ?? false),
-                },
-              ),
+              actionButton('pin', say('pin'), () => attempt(pin(!conversation.pinned)), {
+                part: 'pin',
+                role: 'switch',
+                'aria-checked': String(conversation.pinned ?? false),
+              }),
               actionButton('hide', say('hide'), hide, { part: 'hide' }),
             ]
           : []),
@@ -134,7 +133,7 @@ export function openDetails(context, { id, kind, with: other, preview }, chat) {
 }
 
 /** Draws the switch that blocks a user. @param {Context} context @param {string} user */
-function blockSwitch({ client, say, changed }, user) {
+function blockSwitch({ client, say, changed, online }, user) {
   let isBlocked = false
   const load = async () => {
     isBlocked = (await client.relations()).some((relation) => relation.user === user && relation.blocked)
@@ -143,7 +142,7 @@ function blockSwitch({ client, say, changed }, user) {
   load().catch(() => {})
   const toggle = () => client.setRelation(user, { blocked: !isBlocked }).then(load)
   return (/** @type {Attempt} */ attempt) =>
-    actionButton('ban', say('block'), () => attempt(toggle()), {
+    actionButton('ban', say('block'), () => attempt(online(toggle)), {
       part: 'block',
       role: 'switch',
       'aria-checked': String(isBlocked),
@@ -178,8 +177,8 @@ class Members {
     const context = this.#context
     const { client, say } = context
     const { banned, member_count: n = conversation.member_count ?? 1 } = this.#summary
-    /** @type {Attempt} */
-    const change = (action) => attempt(action.then(this.refresh))
+    /** @type {Change} */
+    const change = (request) => attempt(context.online(request).then(this.refresh))
     const drawMember = (/** @type {Member} */ member) => {
       const { user, role } = member
       const notes = [
@@ -206,7 +205,7 @@ class Members {
         'li',
         { key: user },
         ...drawPerson(context, 'banned', user, context.listedId(user)),
-        button(say('unban'), () => change(client.ban(conversation.id, user, false)), {
+        button(say('unban'), () => change(() => client.ban(conversation.id, user, false)), {
           class: 'text-button',
         }),
       )
@@ -227,7 +226,7 @@ class Members {
     ]
   }
 
-  /** @param {Conversation} conversation @param {Member} member @param {Attempt} change @returns {Action[]} */
+  /** @param {Conversation} conversation @param {Member} member @param {Change} change @returns {Action[]} */
   #actions(conversation, member, change) {
     const context = this.#context
     const { client, say } = context
@@ -269,7 +268,7 @@ class Members {
         label: say(isOrdinaryMember ? 'makeAdmin' : 'dismissAdmin'),
         icon: 'group',
         part: 'set-role',
-        run: () => change(client.setRole(conversation.id, user, isOrdinaryMember ? 'admin' : 'member')),
+        run: () => change(() => client.setRole(conversation.id, user, isOrdinaryMember ? 'admin' : 'member')),
       },
       maySetRole &&
         context.host.hasChannels && {
@@ -282,7 +281,7 @@ class Members {
         label: say(on ? 'mute' : 'unmute'),
         icon: 'silent',
         part: 'mute-member',
-        run: () => change(client.mute(conversation.id, user, { on })),
+        run: () => change(() => client.mute(conversation.id, user, { on })),
       },
       (isOrdinaryMember || isOwner) &&
         may(conversation, 'remove') &&

@@ -38,7 +38,7 @@ export function openNewChat(context, onStarted) {
   const fields = [el('label', { class: 'labelled' }, say('userId'), user)]
   openFormDialog(
     context,
-    { title: say('newChat'), action: say('start'), fields },
+    { title: say('newChat'), action: say('start'), fields, worksOffline: true },
     async () => ({ to: user.value.trim() }),
     onStarted,
   )

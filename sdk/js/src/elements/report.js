@@ -29,7 +29,7 @@ export function openReport(context, report) {
     submit.disabled = true
     outcome.textContent = say('continues')
     try {
-      await report(reason.value.trim())
+      await context.online(() => report(reason.value.trim()))
       outcome.textContent = say('reported')
       form.remove()
       dialog.querySelector('button')?.focus()

@@ -126,6 +126,7 @@ export const en = {
   whyForbidden: 'You do not have permission.',
   whyBlocked: 'You are blocked.',
   whyStorage: 'This browser cannot store it.',
+  whyOffline: 'There is no connection, so nothing was changed.',
   whyOther: 'Try again later.',
 
   searchAll: 'Search all chats',

@@ -127,6 +127,7 @@ export const zh = {
   whyForbidden: '您没有权限。',
   whyBlocked: '对方不接收您的消息。',
   whyStorage: '此浏览器无法保存。',
+  whyOffline: '没有连接，未做任何更改。',
   whyOther: '请稍后重试。',
 
   searchAll: '搜索所有会话',

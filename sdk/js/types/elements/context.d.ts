@@ -24,6 +24,13 @@ export declare class Context {
      * @param {Promise<void>} write @param {(error: unknown) => void} [onLateFailure]
      */
     awaitQueued(write: Promise<void>, onLateFailure?: (error: unknown) => void): Promise<void>;
+    /**
+     * Waits briefly for a connection, and fails without one. A request that the outbox does not keep needs it first: it
+     * could not be cancelled while it waits, and a reload would lose it unnoticed.
+     */
+    connected(): Promise<void>;
+    /** Makes a request if the client is `connected`. @template T @param {() => Promise<T>} request */
+    online: <T>(request: () => Promise<T>) => Promise<T>;
     /** The locale, for dates and numbers. */
     get locale(): string;
     /** Whether what the user types is sent as Markdown. */

@@ -189,6 +189,7 @@ export declare class RoostElement extends Base {
         whyForbidden: string;
         whyBlocked: string;
         whyStorage: string;
+        whyOffline: string;
         whyOther: string;
         searchAll: string;
         searchHere: string;

@@ -174,6 +174,7 @@ export declare const ENGLISH: {
     whyForbidden: string;
     whyBlocked: string;
     whyStorage: string;
+    whyOffline: string;
     whyOther: string;
     searchAll: string;
     searchHere: string;
