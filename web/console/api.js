@@ -70,6 +70,11 @@ export class Api {
     this.#reach.isShared = !others.length
   }
 
+  /** Forgets the token. Later requests are never sent or answered, which ends all polling. */
+  close() {
+    this.token = ''
+  }
+
   /** The origins that the session names, besides this page's own. Behind a proxy there are none. */
   get otherOrigins() {
     return this.#origins.filter(Boolean)
@@ -194,6 +199,7 @@ export class Api {
     path,
     { method = 'GET', body, as = 'json', timeoutMs = READ_TIMEOUT_MS, signal, tag } = {},
   ) {
+    if (!this.token) return new Promise(() => {})
     /** @type {Record<string, string>} */
     const headers = { Authorization: `Bearer ${this.token}` }
     if (body !== undefined) headers['Content-Type'] = 'application/json'

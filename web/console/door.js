@@ -7,22 +7,38 @@ import { keepTrying, obstacleOf, obstacleText } from '../shared/obstacles.js'
 import { readOptions, startSignIn } from '../shared/provider.js'
 import { failureNote, keptSessionNote, providerButtons } from '../shared/provider-parts.js'
 import { hasOpenRevocations } from '../shared/revocations.js'
-import { forget, signOut } from '../shared/session.js'
+import { finishSignOut, forget, signOut } from '../shared/session.js'
 import { keepOnlyFor } from './kept.js'
 import { copyable } from './parts.js'
 import { say } from './words.js'
 
 /** Why a session has ended; `left` by a sign-out in this browser. @typedef {import('../shared/obstacles.js').Obstacle | 'left'} Ending */
 
-let isEnding = false
+/** How long a sign-out waits to learn whether the page can be loaded again. */
+const PROBE_MS = 3_000
+
+const session = new AbortController()
+/** Is aborted when the session ends. */
+export const sessionEnd = session.signal
+
+/** A reload without a node would show the browser's error page. @param {Ending} ending */
+async function reloadIfServed(ending) {
+  const request = { cache: /** @type {const} */ ('no-store'), signal: AbortSignal.timeout(PROBE_MS) }
+  const response = await fetch(location.pathname, request).catch(() => undefined)
+  if (!response?.ok) return false
+  // The address may have changed meanwhile, which drops the state.
+  history.replaceState({ ending }, '')
+  location.reload()
+  return true
+}
 
 /**
- * Clears the page, and reloads it, so that nothing of the session stays in memory.
+ * Clears the page, and reloads it as soon as a node serves it, so that nothing of the session stays in memory.
  * @param {Ending} ending @param {() => unknown} end
  */
 async function endSession(ending, end) {
-  if (isEnding) return
-  isEnding = true
+  if (sessionEnd.aborted) return
+  session.abort()
   keepOnlyFor()
   history.replaceState({ ending }, '')
   const working = el('p', { class: 'working', role: 'status' }, say('leaving'))
@@ -30,7 +46,10 @@ async function endSession(ending, end) {
   await end()
   // A request that still runs must not make the browser ask.
   addEventListener('beforeunload', (event) => event.stopImmediatePropagation(), { capture: true })
-  location.reload()
+  if (await reloadIfServed(ending)) return
+  document.title = 'Roost'
+  showDoor()
+  keepTrying(() => reloadIfServed(ending))
 }
 
 /** Signs this browser out. */
@@ -113,5 +132,6 @@ export function showDoor(failure) {
   // A link works without a quorum, so the page does not wait for the options.
   onLanguage(draw)
   refresh()
+  if (ending === 'left' && !sessionEnd.aborted) finishSignOut().catch(() => {})
   keepTrying(refresh)
 }

@@ -21,7 +21,7 @@ import { Api } from './api.js'
 import { clusterView } from './cluster-view.js'
 import { LATE_CHANGE } from './confirm.js'
 import { conversationView } from './conversation-view.js'
-import { followRefusal, followSignOut, showDoor } from './door.js'
+import { followRefusal, followSignOut, sessionEnd, showDoor } from './door.js'
 import { filterView } from './filter-view.js'
 import { pageHeader } from './header.js'
 import { invitationsView } from './invitations-view.js'
@@ -74,6 +74,7 @@ function run(session) {
   let header = pageHeader(context, session)
 
   function show() {
+    if (sessionEnd.aborted) return
     const { name, id, query } = route()
     current?.stop()
     current = VIEWS[name](context, id, query)
@@ -95,7 +96,7 @@ function run(session) {
     if (isAvailable && !wasAvailable) retryFailedLoads()
     wasAvailable = isAvailable
   })
-  onLanguage(() => {
+  const stopTranslating = onLanguage(() => {
     header.stop()
     const next = pageHeader(context, session)
     // The language switch is in the header that is being replaced, so restore its focus.
@@ -104,6 +105,12 @@ function run(session) {
     header = next
     show()
     if (hadFocus) next.language.focus()
+  })
+  sessionEnd.addEventListener('abort', () => {
+    stopTranslating()
+    current?.stop()
+    header.stop()
+    api.close()
   })
 }
 

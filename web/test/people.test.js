@@ -247,13 +247,15 @@ test('a sign-out ends the token, also if the network returns only later, and lea
   const status = async () =>
     (await fetch(`http://${nodes.addresses[0]}/v1/users`, { headers: { Authorization: `Bearer ${token}` } }))
       .status
-  await page.route('**/v1/**', (route) => route.abort('internetdisconnected'))
+  await page.context().setOffline(true)
   await page.getByText('The server cannot be reached').waitFor()
   await press('Sign out')
   await dialog.getByRole('button', { name: 'Sign out' }).click()
   await page.getByText('has not confirmed it yet').waitFor()
   assert.deepEqual([await status(), await page.evaluate('JSON.stringify(sessionStorage)')], [200, '{}'])
-  await page.unrouteAll()
+  await go('users')
+  assert.equal(await page.getByRole('navigation').count(), 0)
+  await Promise.all([page.waitForEvent('load'), page.context().setOffline(false)])
   await page.getByText('You are signed out.').waitFor()
   assert.deepEqual([await status(), unexpectedErrors()], [401, []])
 })
