@@ -103,9 +103,9 @@ export function doorView({ ended, isTaken, invitation, isCutOff, failure, check,
   }
 
   /** @param {NonNullable<typeof invitation>} invitation @returns {Child[]} */
-  const invited = ({ user, secret }) => [
+  const invited = ({ user, name, secret }) => [
     el('h1', {}, say('invited')),
-    el('p', {}, say('invitedSays', { user })),
+    el('p', {}, say('invitedSays', { user: name ? say('person', { name, user }) : user })),
     isTaken && el('p', { class: 'note warn' }, say('taken')),
     outcome,
     button('primary', 'accept', () => accept(secret)),

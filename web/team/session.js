@@ -17,12 +17,20 @@ import { endSubscription, stopNotifying } from './subscription.js'
 /** The age at which an invited device's token is renewed. */
 const RENEW_AFTER_MS = 24 * 60 * 60 * 1_000
 
-/** The secret in an invitation's link, and the user whom it names. @param {string} link */
+/** A secret is `USER.RANDOM` or `USER.~NAME.RANDOM`, with each part in Base64. */
+const INVITATION = /(?:^|#invitation=)(([\w-]+)\.(?:~([\w-]+)\.)?[\w-]{22,})/
+
+/** @param {string} base64 */
+function decoded(base64) {
+  const bytes = atob(base64.replaceAll('-', '+').replaceAll('_', '/'))
+  return new TextDecoder().decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)))
+}
+
+/** The secret in an invitation's link, and the person whom it names. @param {string} link */
 export function invitationIn(link) {
-  const [, secret, name] = /(?:^|#invitation=)(([\w-]+)\.[\w-]{22,})/.exec(link.replace(/\s/g, '')) ?? []
+  const [, secret, user, name = ''] = INVITATION.exec(link.replace(/\s/g, '')) ?? []
   try {
-    const bytes = atob(name.replaceAll('-', '+').replaceAll('_', '/'))
-    return { secret, user: new TextDecoder().decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0))) }
+    return { secret, user: decoded(user), name: decoded(name) }
   } catch {
     return undefined
   }

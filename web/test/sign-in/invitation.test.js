@@ -104,6 +104,7 @@ test('an invitation is used only by a click, survives a lost response, and works
 
   const page = await visit(browser, link, { serviceWorkers: 'block' })
   await heading(page, 'You are invited to chat')
+  assert.match(await page.getByText('This link signs').innerText(), /as \W*Cat Wu\W* \(\W*cat\W*\)/)
   await audit(page, 'team-invited')
   await page.route('**/v1/sign-in', async (route) => {
     if (route.request().method() !== 'POST') return route.continue()
