@@ -87,8 +87,8 @@ export function rowModelOf(context, messages, index, view) {
   // A gap in the sequence numbers means recalled or expired messages, but does not say which of the two.
   const missing = (/** @type {number} */ after, /** @type {number} */ before) =>
     Math.max(0, before - after - 1 - view.omittedBetween(after, before))
-  // The row may be ahead of the messages, while those are read again.
-  const lastSeq = row?.last?.seq ?? 0
+  // The row may be ahead of the messages, while those are read again. A message that expires may leave them first.
+  const lastSeq = row?.last && !row.last.expires_at_ms ? row.last.seq : 0
   const awaitsLast = (/** @type {Message} */ { seq }) =>
     lastSeq > seq && !view.omittedBetween(lastSeq - 1, lastSeq + 1)
   const gap = (/** @type {Message | undefined} */ previous, /** @type {Message | undefined} */ next) =>

@@ -273,9 +273,9 @@ export class ChatPane {
   focus(options) {
     const { element, input } = this.#composer
     const { title } = this.#header
-    ;(!element.hidden && !input.hidden && !isTouch() ? input : title.hidden ? this.#empty : title).focus(
-      options,
-    )
+    const isLost = this.#access === 'refused' && !this.#empty.hidden
+    const text = title.hidden || isLost ? this.#empty : title
+    ;(!element.hidden && !input.hidden && !isTouch() ? input : text).focus(options)
   }
 
   /** Focuses a message if it is on the screen, or else the pane. @param {number} seq */
