@@ -47,7 +47,11 @@ for (const device of /** @type {const} */ (['desktop', 'phone']))
           range.setStart(node.childNodes[0], index)
           return range.getBoundingClientRect().x
         }
-        return [at(0), at(3), Number(node.parentElement?.previousElementSibling?.getBoundingClientRect().x)]
+        return [
+          at(0),
+          at(3),
+          Number(node.closest('.subject')?.previousElementSibling?.getBoundingClientRect().x),
+        ]
       })
       assert.ok(
         digit < letter && Math.abs(picture - letter) < 100,
