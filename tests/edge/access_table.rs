@@ -157,10 +157,13 @@ async fn every_route_admits_exactly_the_callers_of_its_row() {
                 let response = request.send().await.unwrap();
                 (response.status().as_u16(), response.text().await.unwrap())
             };
-            for token in ["", "garbage", &expired, &revoked, &ended] {
+            for token in ["", "garbage", &expired, &revoked] {
                 let (status, text) = call(token).await;
                 assert_eq!(status == 401, level > Level::Anybody, "{id}: {status} {text}");
             }
+            let (status, text) = call(&ended).await;
+            let is_refused = status == 401 || (level > Level::User && is_denial(status, &text));
+            assert_eq!(is_refused, level > Level::Anybody, "{id}: {status} {text}");
             for (mut claims, is_admitted) in callers(level, scope, marked.ends_with('*')) {
                 claims.as_object_mut().unwrap().entry("sub").or_insert("caller".into());
                 let (status, text) = call(&node.with_claims(&claims)).await;

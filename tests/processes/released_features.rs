@@ -76,13 +76,16 @@ fn start_with_bucket(stored: &Path) -> Cluster {
     cluster.launch(Some(&program))
 }
 
-/// Asserts equality, except that objects may have gained fields.
+/// Asserts equality, except that objects may have gained fields, and `may` the actions of later releases.
 fn assert_contains(found: &Value, recorded: &Value, at: &str) {
     match (found, recorded) {
         (Value::Object(_), Value::Object(fields)) => {
             for (name, field) in fields {
                 assert_contains(&found[name], field, &format!("{at}.{name}"));
             }
+        }
+        (Value::Array(found), Value::Array(recorded)) if at.rsplit('.').next() == Some("may") => {
+            assert!(found.iter().filter(|it| *it != "mention_all").eq(recorded), "{at}: {found:?}");
         }
         (Value::Array(found), Value::Array(recorded)) if found.len() == recorded.len() => {
             for (index, (found, recorded)) in found.iter().zip(recorded).enumerate() {

@@ -143,15 +143,20 @@ async fn keep_binding(service: &SignIn, user: &UserId) -> Result<(), ErrorBody> 
     Ok(())
 }
 
-/// Stores an invitation with a new secret, and returns its link.
+/// Stores an invitation with a new secret, and returns its link. The page reads the person's ID and name from it.
 async fn add(
     service: &SignIn,
-    (user, url): (&UserId, &str),
+    (user, name, url): (&UserId, String, &str),
     open: &Open,
     mut prepare: impl FnMut(&mut Record),
 ) -> Result<Invitation, ErrorBody> {
     let random = URL_SAFE_NO_PAD.encode(rand::random::<[u8; 16]>());
-    let secret = format!("{}.{random}", URL_SAFE_NO_PAD.encode(user.as_str()));
+    let id = URL_SAFE_NO_PAD.encode(user.as_str());
+    let secret = if name == user.as_str() {
+        format!("{id}.{random}")
+    } else {
+        format!("{id}.~{}.{random}", URL_SAFE_NO_PAD.encode(&name))
+    };
     keep_binding(service, user).await?;
     record::change(service, user, |record| {
         prepare(record);
@@ -164,6 +169,7 @@ async fn add(
     let url = format!("{url}/chat#invitation={secret}");
     Ok(Invitation {
         user: user.to_string(),
+        name,
         url,
         expires_at_ms: open.expires_at_ms,
         ..Default::default()
@@ -246,9 +252,8 @@ impl SignIn {
             let unused_name = owner.is_none().then(|| hash_text(&name));
             let prepare =
                 |it: &mut Record| (it.unused_name, it.is_released) = (unused_name.clone(), false);
-            let mut invitation = add(self, (&user, url), open, prepare).await?;
-            newcomer::set_name(self, &user, &name).await?;
-            invitation.name = name;
+            let invitation = add(self, (&user, name, url), open, prepare).await?;
+            newcomer::set_name(self, &user, &invitation.name).await?;
             Ok::<_, ErrorBody>(invitation)
         };
         let invitations =
@@ -276,10 +281,9 @@ impl SignIn {
             session_ends_ms: (method == SignInMethod::Provider).then_some(ends_ms),
             ..open(by, now_ms, DEVICE_LINK_MS.min(ends_ms.saturating_sub(now_ms)))
         };
-        let mut invitation = add(self, (&by.user, &url), &open, |_| ()).await?;
         let profile = newcomer::profile(self, &by.user)?;
-        invitation.name = profile.name.map_or_else(|| by.user.to_string(), String::from);
-        Ok(invitation)
+        let name = profile.name.map_or_else(|| by.user.to_string(), String::from);
+        add(self, (&by.user, name, &url), &open, |_| ()).await
     }
 
     /// Ends a user's open invitations.

@@ -142,7 +142,7 @@ fn print_statuses(all: &[ErasureStatus]) {
     print_table(["node", "erased up to", "state"], all.iter().map(row));
     if let Some(it) = all.first().filter(|it| it.holds > 0 || it.preserved > 0) {
         say!(
-            "{} legal holds keep {} deleted messages and earlier versions, with their files; `roost hold list` names the holds",
+            "legal holds: {}. Deleted messages and earlier versions that they keep, with their files: {}. `roost hold list` names the holds",
             it.holds,
             crate::output::number(it.preserved)
         );

@@ -6,7 +6,7 @@ use roost_api::access::{GUEST_PATH, Guest, GuestStatus};
 use roost_storage::model::UserId;
 
 use crate::exit::{Cause, Failure};
-use crate::names::Named;
+use crate::names::{Named, label};
 use crate::output::{say, time};
 use crate::target::Target;
 
@@ -34,6 +34,7 @@ impl SetGuest {
         if let Some(doubt) = user.doubt().filter(|_| user.is_unknown()) {
             return Err(Failure::new(Cause::Refused, doubt).into());
         }
+        let shown = label(&user.0.id, user.0.name.as_deref());
         match self.until {
             Some(until_ms) => {
                 api.submit::<GuestStatus>(
@@ -42,11 +43,11 @@ impl SetGuest {
                     &Guest { until_ms, conversations: Vec::new() },
                 )
                 .await?;
-                say!("{} is a guest until {}", user.label(), time(until_ms));
+                say!("{shown} is a guest until {}", time(until_ms));
             }
             None => {
                 api.execute(Method::DELETE, &path).await?;
-                say!("{} is an ordinary user", user.label());
+                say!("{shown} is an ordinary user");
             }
         }
         Ok(())

@@ -16,6 +16,7 @@ use roost_client::protocol::{
 use roost_client::{
     Calls as _, Client, ClientError, ClientOptions, Delivery, Items, Link as State,
 };
+use roost_storage::messages::NOTICE_TYPE;
 use roost_storage::model::DeviceId;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
@@ -421,6 +422,11 @@ fn body(message: &Message) -> String {
         Some(body) => text(body).into_owned(),
         None => format!("({} bytes)", message.body.len()),
     };
+    if message.system && message.content_type.as_deref() == Some(NOTICE_TYPE) {
+        let change = message.data.get("change").map(|it| text(it));
+        let words = change.into_iter().chain(message.mentions.iter().map(|it| name(it)));
+        return format!("[{}] {body}", Vec::from_iter(words).join(" ")).trim_end().to_owned();
+    }
     let files = message
         .files
         .iter()

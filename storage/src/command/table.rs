@@ -351,8 +351,8 @@ commands! {
     }
     /// [`Command::Post`] that does not mark earlier messages as read. Since version 22, none does.
     75 PostKeepingUnread { user: UserId, client_id: ClientId, attempt: Attempt, asked: Option<Fingerprint>, payload: PostRequest } => {
-        version: THREAD_REPLIES, reach: payload.reach(), adds: true,
-        fingerprint: Some(asked.unwrap_or_else(|| payload.fingerprint(user))),
+        version: THREAD_REPLIES, values: payload.version(), precheck: check_extended(tx, payload.version().max(version::THREAD_REPLIES)),
+        reach: payload.reach(), adds: true, fingerprint: Some(asked.unwrap_or_else(|| payload.fingerprint(user))),
         apply: send::post(tx, &user, &client_id, attempt, asked, payload, true),
     }
     /// Takes a step of an import. The feed has no event for it.

@@ -43,7 +43,7 @@ pub(crate) fn release(tx: &mut Tx<'_>, files: &[FileId]) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Takes a file from its owner if only copies hold it.
+/// Takes a file from its owner if only copies hold it, and its thumbnail with it.
 pub(super) fn disown_if_only_preserved(
     tx: &mut Tx<'_>,
     record: &mut FileRecord,
@@ -52,22 +52,14 @@ pub(super) fn disown_if_only_preserved(
         && record.owner.is_some()
         && holders == copies(tx, record.upload.file.id)?
     {
-        disown(tx, record)?;
-        // The file itself holds its thumbnail.
+        uploads::anonymize(tx, record)?;
         if let Some(id) = record.upload.file.thumbnail
             && let Some(mut small) = tx.live_file(id)?
-            && small.keeping == Keeping::Held(copies(tx, id)? + 1)
         {
-            disown(tx, &mut small)?;
+            uploads::anonymize(tx, &mut small)?;
             uploads::put_record(tx, &small)?;
         }
     }
-    Ok(())
-}
-
-fn disown(tx: &mut Tx<'_>, record: &mut FileRecord) -> Result<(), Fault> {
-    uploads::disown(tx, record)?;
-    (record.owner, record.upload.client_id) = (None, None);
     Ok(())
 }
 

@@ -261,7 +261,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
 }
 
 /// Removes a file from its owner's indexes and quota.
-pub(super) fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
+fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
     let Some(owner) = &record.owner else { return Ok(()) };
     let Attachment { id, size, .. } = record.upload.file;
     if let Some(client_id) = &record.upload.client_id {
@@ -275,15 +275,20 @@ pub(super) fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
     update_usage(tx, Some(owner), size, false)
 }
 
+/// Takes a file from its owner, with all that the owner has said about its upload. The caller stores the record.
+pub(super) fn anonymize(tx: &mut Tx<'_>, record: &mut FileRecord) -> Result<(), Fault> {
+    disown(tx, record)?;
+    (record.owner, record.upload.client_id) = (None, None);
+    let id = record.upload.file.id;
+    put_details(tx, id, &FileDetails { metadata: "".into(), ..tx.details(id)? })
+}
+
 /// Anonymizes up to `max` of a deleted user's files, and deletes the unsent ones. Returns the count.
 pub(super) fn disown_some(tx: &mut Tx<'_>, user: &UserId, max: usize) -> Result<usize, Fault> {
     let owned = tx.metadata_after(keys::owned_by(user), &[], max)?;
     for (key, _) in &owned {
         let mut record = holders::require_record(tx, keys::last_file(key)?)?;
-        disown(tx, &record)?;
-        (record.owner, record.upload.client_id) = (None, None);
-        let id = record.upload.file.id;
-        put_details(tx, id, &FileDetails { metadata: "".into(), ..tx.details(id)? })?;
+        anonymize(tx, &mut record)?;
         if let Keeping::Unsent(_) = record.keeping {
             record.keeping = Keeping::Over;
         }

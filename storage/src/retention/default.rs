@@ -2,6 +2,7 @@
 //!
 //! Each conversation still stores its own, so nothing else knows of the default. A new one begins with it, and the scan for
 //! retention brings the others in line. A retention that is chosen while a default exists is an exception, and stays.
+//! One that was chosen earlier stays only if members may choose.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,17 @@ pub struct DefaultRetention {
     pub members_may_change: bool,
 }
 
+/// The earlier defaults that are remembered. Conversations follow a new one within minutes.
+const REMEMBERED: usize = 16;
+
+/// The setting as it is stored.
+#[derive(Debug, Serialize, Deserialize)]
+struct Record {
+    default: DefaultRetention,
+    /// The last few retentions that were set, oldest first, and so with this one at the end.
+    recent: Vec<Retention>,
+}
+
 /// Who has made an exception.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 enum Chooser {
@@ -48,13 +60,25 @@ impl DefaultRetention {
         Ok(match store.decoded("who chose a retention", &keys::own_retention(id))? {
             Some(Chooser::Backend) => false,
             Some(Chooser::Member) => !self.members_may_change,
+            None if self.members_may_change && is_chosen(store, record)? => false,
             None => !store.is_held(id)?,
         })
     }
 }
 
-pub(crate) fn stored(store: &impl Lookup) -> Result<Option<DefaultRetention>, Fault> {
+/// Whether a conversation has a retention that no default has given it.
+fn is_chosen(store: &impl Lookup, conversation: &ConversationRecord) -> Result<bool, Fault> {
+    let is_given = conversation.retention == Retention::Forever
+        || record(store)?.is_some_and(|it| it.recent.contains(&conversation.retention));
+    Ok(!is_given || conversation.new_ttl_ms.is_some())
+}
+
+fn record(store: &impl Lookup) -> Result<Option<Record>, Fault> {
     store.decoded("the default retention", &keys::default_retention())
+}
+
+pub(crate) fn stored(store: &impl Lookup) -> Result<Option<DefaultRetention>, Fault> {
+    Ok(record(store)?.map(|it| it.default))
 }
 
 pub(crate) fn set(tx: &mut Tx<'_>, default: DefaultRetention) -> Result<Reply, Refusal> {
@@ -63,7 +87,10 @@ pub(crate) fn set(tx: &mut Tx<'_>, default: DefaultRetention) -> Result<Reply, R
         let reason = "`until_delivered` is only for single conversations";
         return Err(Rejection::BadRequest(reason.to_owned()).into());
     }
-    metadata::put_value(tx, keys::default_retention(), Some(&default))?;
+    let mut recent = record(tx)?.map(|it| it.recent).unwrap_or_default();
+    recent.push(default.retention);
+    recent.drain(..recent.len().saturating_sub(REMEMBERED));
+    metadata::put_value(tx, keys::default_retention(), Some(&Record { default, recent }))?;
     Ok(Reply::Done)
 }
 

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{Person, column, make_guest, open, start};
 use crate::refusals::{operations, request};
-use crate::support::{code, eventually};
+use crate::support::eventually;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_operation_takes_a_guest_beyond_its_conversations() {
@@ -75,16 +75,13 @@ async fn no_operation_takes_a_guest_beyond_its_conversations() {
     sam.say(&project, "hello").await;
     sam.ok("send", json!({ "to": "ann", "body": "hi" })).await;
     sam.ok("set_profile", json!({ "name": "The Director", "kind": null })).await;
-    assert_eq!(
-        ann.ok("profiles", json!({ "users": ["sam"] })).await["profiles"]["sam"]["kind"],
-        "guest"
-    );
+    assert_eq!(ann.ok("profiles", json!({ "users": ["sam"] })).await["sam"]["kind"], "guest");
 
     make_guest(&node, "sam", &[], 500).await;
     while sam.0.next().await.is_some() {}
     eventually("the end", async || {
         let refused = node.websocket().await.connect(&node.token("sam"), "phone", json!({})).await;
-        code(&refused) == "unauthorized" && refused["error"]["reason"] == "access_ended"
+        refused["error"]["reason"] == "access_ended"
     })
     .await;
     assert_eq!(column(&ann.history(&project).await, "body"), json!(["hello"]));

@@ -45,7 +45,7 @@ async fn an_incoming_webhook_posts_to_its_conversation_until_it_is_revoked() {
         (&messages[0]["content_type"], &messages[1]["mentions"]),
         (&json!("text/markdown"), &json!(["ann"]))
     );
-    let profile = ann.ok("profiles", json!({ "users": [bot] })).await["profiles"][bot].take();
+    let profile = ann.ok("profiles", json!({ "users": [bot] })).await[bot].take();
     assert_eq!([&profile["name"], &profile["kind"]], ["Alerts", "bot"]);
     let listed = node.admin_request("GET", "/v1/incoming-webhooks", None).await;
     assert!(listed["webhooks"][0]["id"] == bot && !listed.to_string().contains(secret), "{listed}");

@@ -30,6 +30,7 @@ fn a_team_is_run_by_commands_and_its_export_keeps_all_but_secrets() {
     node.lines(&["group", "role", &id, "bob", "admin"]);
     node.lines(&["user", "invite", "sam", "--name", "Sam", "--guest", &id, "--until", "30d"]);
     assert_says(&node, &["group", "members", &id], "Sam [guest]");
+    assert_says(&node, &["history", "--as", "ann", &id], "system: [added sam]");
 
     let url = node.lines(&["webhook", "incoming", "create", &id, "--name", "CI"]).remove(0);
     let secret = url.rsplit('/').next().unwrap();
@@ -44,9 +45,13 @@ fn a_team_is_run_by_commands_and_its_export_keeps_all_but_secrets() {
     let admin = node.lines(&["token", "--admin"]).remove(0);
     assert!(
         http(&node, &format!("DELETE /v1/conversations/{id}/messages/3"), &admin, "")
-            .starts_with("HTTP/1.1 200")
+            .starts_with("HTTP/1.0 200")
     );
-    assert_says(&node, &["erasure", "status"], "1 legal holds keep 1 deleted");
+    assert_says(
+        &node,
+        &["erasure", "status"],
+        "legal holds: 1. Deleted messages and earlier versions that they keep, with their files: 1.",
+    );
     node.lines(&["group", "archive", &id]);
     assert!(
         node.failure(&["send", "--as", "ann", "--conversation", &id, "late"]).contains("archived")
@@ -80,7 +85,8 @@ fn a_team_is_run_by_commands_and_its_export_keeps_all_but_secrets() {
 
     assert!(node.failure(&["hold", "lift", "--user", "bob"]).contains("--yes"));
     node.lines(&["hold", "lift", "--user", "bob", "--yes"]);
-    assert!(node.failure(&["retention", "set", "1ms"]).contains("would delete 4 messages now"));
+    let question = node.failure(&["retention", "set", "1ms"]);
+    assert!(question.contains("would delete 5 messages now"), "{question}");
     assert_says(&node, &["retention", "show"], "none is set");
     assert_says(&node, &["retention", "set", "365d", "--yes"], "kept for 365d; members cannot");
 }

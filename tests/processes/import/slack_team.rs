@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::slack::save;
 use super::{ask, assert_contains, column, history, list, start};
+use crate::node::Node;
 
 fn export() -> Value {
     let person = |id: &str, name: &str, email: &str| json!({ "id": id, "name": name, "real_name": name.to_uppercase(), "profile": { "email": email } });
@@ -59,6 +60,13 @@ fn serve_files() -> (String, mpsc::Receiver<String>) {
     (url, requests)
 }
 
+/// All that a failing command prints.
+fn refused(node: &Node, arguments: &[&str]) -> String {
+    let output = node.run(arguments);
+    assert!(!output.status.success());
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
 #[test]
 fn people_channels_and_files_arrive_without_wider_access() {
     let (node, (server, requests)) = (start(&[]), serve_files());
@@ -66,7 +74,7 @@ fn people_channels_and_files_arrive_without_wider_access() {
     let folder = node.folder.path();
     let by_email = ["import", "slack", "slack.zip", "--ids", "email", "--skip-invalid"];
     assert_contains(
-        &node.failure(&by_email),
+        &refused(&node, &by_email),
         "ANN (U1), BOB (U2) would all have the ID ann@example.org",
     );
     assert_contains(
@@ -87,7 +95,7 @@ fn people_channels_and_files_arrive_without_wider_access() {
         "--fetch-from",
         &server,
     ];
-    let refusal = node.failure(&import);
+    let refusal = refused(&node, &import);
     assert!(
         refusal.contains("b.txt (F2): Slack wants a sign-in") && !refusal.contains("xoxe"),
         "{refusal}"

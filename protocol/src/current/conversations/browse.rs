@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 
-use super::{ConversationKind, Terms};
+use super::summary::ConversationKind;
+use super::terms::Terms;
 use crate::wire::limits::{MAX_BROWSE_CURSOR_BYTES, MAX_NAME_BYTES};
 #[cfg(feature = "schema")]
 use crate::wire::schema;

@@ -35,7 +35,8 @@ impl Model {
                 Retention::UntilDelivered { .. } => awaited.get(id).map_or(u64::MAX, |it| *it),
                 Retention::Forever | Retention::Ttl { .. } => 0,
             };
-            let ttl_ms = known.retention.ttl_ms();
+            let retentions = [known.retention].into_iter().chain(self.due_default(id));
+            let ttl_ms = retentions.filter_map(Retention::ttl_ms).min();
             let has_cause = |message: &&Message| {
                 // An expired streaming message will never be completed.
                 let is_streaming = message.progress() == Progress::Streaming

@@ -30,6 +30,8 @@ pub(crate) struct Preserved {
 #[derive(Debug, Default)]
 pub(crate) struct Compliance {
     pub(crate) default: Option<DefaultRetention>,
+    /// Every default that was set.
+    defaults: Vec<Retention>,
     /// The conversations with a retention of their own, and whether a backend has chosen it.
     pub(super) exceptions: BTreeMap<ConversationId, bool>,
     pub(crate) holds: BTreeMap<HoldSubject, LegalHold>,
@@ -52,23 +54,31 @@ impl Model {
             Retention::Forever | Retention::Ttl { ttl_ms: 1..=MAX_TTL_MS }
         ))?;
         self.compliance.default = Some(default);
+        self.compliance.defaults.push(default.retention);
         Ok(Reply::Done)
     }
 
-    pub(super) fn follow_default(&mut self, id: &ConversationId) -> Outcome {
-        let current = self.live(id).ok().map(|it| it.retention).map(|it| (it, self.new_ttl_ms(id)));
-        let Some((default, current)) = self.compliance.default.zip(current) else {
-            return Ok(Reply::Done);
-        };
+    /// The default that a conversation is to get.
+    pub(super) fn due_default(&self, id: &ConversationId) -> Option<Retention> {
+        let own = self.conversations.get(id).filter(|it| !it.deleted)?.retention;
+        let default = self.compliance.default?;
+        let mut recent = self.compliance.defaults.iter().rev().take(16);
+        let is_given = (own == Retention::Forever || recent.any(|it| *it == own))
+            && self.new_ttl_ms(id).is_none();
         let follows = match self.compliance.exceptions.get(id) {
             Some(by_backend) => !by_backend && !default.members_may_change,
-            None => self.check_not_importing(id).is_ok(),
+            None => {
+                (is_given || !default.members_may_change) && self.check_not_importing(id).is_ok()
+            }
         };
-        if follows && current != (default.retention, None) {
-            self.compliance.exceptions.remove(id);
-            return self.store_retention(id, default.retention, None);
-        }
-        Ok(Reply::Done)
+        (follows && (own, self.new_ttl_ms(id)) != (default.retention, None))
+            .then_some(default.retention)
+    }
+
+    pub(super) fn follow_default(&mut self, id: &ConversationId) -> Outcome {
+        let Some(retention) = self.due_default(id) else { return Ok(Reply::Done) };
+        self.compliance.exceptions.remove(id);
+        self.store_retention(id, retention, None)
     }
 
     /// Refuses a member's choice of a retention, unless the default allows that.
@@ -190,12 +200,8 @@ impl Model {
         for (record, _) in self.uploads.all.values().filter(|(it, _)| it.owner.is_some()) {
             let file = &record.upload.file;
             if record.keeping == Keeping::Held(copies(file.id)) {
-                let is_unused = |small: &FileId| {
-                    self.uploads
-                        .live(*small)
-                        .is_ok_and(|it| it.keeping == Keeping::Held(copies(*small) + 1))
-                };
-                lost.extend([file.id].into_iter().chain(file.thumbnail.filter(is_unused)));
+                let is_live = |small: &FileId| self.uploads.live(*small).is_ok();
+                lost.extend([file.id].into_iter().chain(file.thumbnail.filter(is_live)));
             }
         }
         for id in lost {

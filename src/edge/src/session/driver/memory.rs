@@ -57,12 +57,13 @@ impl<L: Link> Driver<L> {
         {
             return Event::Unreadable(CloseCode::FrameTooLarge);
         }
-        if !is_output_scarce {
-            return event;
-        }
         let bytes = match &event {
+            // Also before output is scarce, since a user's devices may all read a page at once.
             Event::Page(Ok(page)) => page.items.iter().map(Item::encoded_bound).sum(),
-            Event::Answered { result: Ok(response), .. } => self.session.encoded_len(response),
+            Event::EncodedPage(page) => page.frame.len(),
+            Event::Answered { result: Ok(response), .. } if is_output_scarce => {
+                self.session.encoded_len(response)
+            }
             _ => 0,
         };
         if claimed(bytes) == 0
