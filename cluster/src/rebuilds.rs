@@ -26,6 +26,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause between two questions to the peers, and how often one attempt asks.
 const PAUSE: Duration = Duration::from_millis(250);
 const MAX_ROUNDS: usize = 4;
+/// How long a node that gives way keeps its flag down: longer than the other takes between two questions, so that it notices.
+const GIVING_WAY: Duration = Duration::from_secs(2);
 /// How long a leader tries to hand over.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a node keeps its turn afterwards, to apply what was committed meanwhile.
@@ -55,8 +57,12 @@ impl Rebuilds {
         {
             return Some(work.await);
         }
-        let _flag = self.flag.lock().await;
-        if !self.is_only_flag().await {
+        let flag = self.flag.lock().await;
+        if let Some(lowest) = self.lowest_other_flag().await {
+            drop(flag);
+            if lowest < *node_id {
+                sleep(GIVING_WAY).await;
+            }
             return None;
         }
         self.handover.step_down(HANDOVER_TIMEOUT).await;
@@ -86,10 +92,12 @@ impl Rebuilds {
         self.group.peers().filter(|(id, _)| self.group.replica.has_vote(*id))
     }
 
-    async fn is_only_flag(&self) -> bool {
+    /// The lowest ID whose flag is up. Waits a little for higher ones to give way.
+    async fn lowest_other_flag(&self) -> Option<NodeId> {
         if self.group.store().active_version() < version::REBUILD_TURNS {
-            return true;
+            return None;
         }
+        let mut lowest = None;
         for _ in 0..MAX_ROUNDS {
             let flags = self.other_voters().map(async |(id, member)| {
                 let deadline = self.group.deadline(RESPONSE_TIMEOUT);
@@ -100,12 +108,12 @@ impl Rebuilds {
                     _ => (!self.reachability.is_lost(id)).then_some(id),
                 }
             });
-            match join_all(flags).await.into_iter().flatten().min() {
-                None => return true,
-                Some(lowest) if lowest < self.group.node_id => return false,
-                Some(_) => sleep(PAUSE).await,
+            lowest = join_all(flags).await.into_iter().flatten().min();
+            if lowest.is_none_or(|id| id < self.group.node_id) {
+                break;
             }
+            sleep(PAUSE).await;
         }
-        false
+        lowest
     }
 }

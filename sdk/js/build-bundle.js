@@ -80,4 +80,4 @@ const elements = await build({
 })
 writeOrCheck('bundle/elements.js', elements.outputFiles[0].text)
 const { length } = gzipSync(readFileSync('bundle/elements.js'))
-if (length > 140_000) throw new Error(`the bundle has ${length} bytes with gzip, and may have 140,000`)
+if (length > 141_000) throw new Error(`the bundle has ${length} bytes with gzip, and may have 141,000`)

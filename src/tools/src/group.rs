@@ -17,7 +17,7 @@ use roost_api::queues::{RETENTION_DRY_RUN_PATH, RetentionForecast};
 use roost_client::protocol::limits::MAX_PAGE;
 use roost_client::protocol::{
     CompactString, ConversationKind, Conversations, CreateConversation, Created, Joining, Readers,
-    ReadersPage, Retention, Switch, Terms, build,
+    ReadersPage, Retention, Switch, Terms, Who, build,
 };
 use roost_client::{Calls as _, Client, ClientError, Requests as _};
 use roost_storage::model::{ConversationId, UserId};
@@ -250,8 +250,10 @@ impl List {
 impl Create {
     async fn run(self) -> anyhow::Result<()> {
         let ttl_ms = self.ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX));
-        let mut terms =
-            build!(Terms { join: (self.open || self.listed).then_some(Joining::Anyone) });
+        let mut terms = build!(Terms {
+            join: (self.open || self.listed).then_some(Joining::Anyone),
+            change: self.listed.then_some(Who::Admins)
+        });
         for switch in [Switch::Listed, Switch::Notices, Switch::QuietThreads] {
             terms.set_switch(switch, self.listed.then_some(true));
         }

@@ -25,7 +25,7 @@ fn export() -> Value {
     elsewhere["url_private"] = "https://files.example/c.txt".into();
     json!({
         "users.json": users,
-        "channels.json": [{ "id": "C1", "name": "general", "creator": "U1", "members": ["U1", "U3", "U4"] }, { "id": "C2", "name": "old", "is_archived": true }],
+        "channels.json": [{ "id": "C1", "name": "general", "topic": { "value": "" }, "purpose": { "value": "All of us" }, "creator": "U1", "members": ["U1", "U3", "U4"] }, { "id": "C2", "name": "old", "is_archived": true }],
         "groups.json": [{ "id": "G1", "name": "board", "creator": "U1", "members": ["U1"] }],
         "general/2020-09-13.json": [
             { "user": "U3", "ts": "1600000000.1", "text": "*bye* <@U1> <!channel>" },
@@ -120,6 +120,7 @@ fn people_channels_and_files_arrive_without_wider_access() {
     let open = browse("bob");
     assert_eq!([column(&open, "name"), browse("di")], [json!(["general", "old"]), json!([])]);
     assert_eq!(open[1]["terms"]["archived"], true);
+    assert_eq!([&open[0]["terms"]["change"], &open[0]["data"]["topic"]], ["admins", "All of us"]);
     assert_eq!(column(&history(&node, "bob", &open[1]), "body"), json!(["once"]));
     let messages = history(&node, "bob", &open[0]);
     assert_eq!(

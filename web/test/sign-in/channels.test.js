@@ -85,6 +85,9 @@ test('a newcomer finds, reads and joins a channel, and runs one of their own', a
   await write(page, 'Hello all')
 
   await press(page, 'New channel')
+  await page.getByLabel('Channel name').fill('tides')
+  await press(page, 'Create')
+  await page.getByText('An open channel has this name already').waitFor()
   await page.getByLabel('Channel name').fill('News')
   await page.getByLabel('Topic').fill('From the bridge')
   await page.getByLabel('Announcements').check()
@@ -93,7 +96,7 @@ test('a newcomer finds, reads and joins a channel, and runs one of their own', a
   await shows(page, 'News')
   const news = decodeURIComponent(page.url().split('/').at(-1) ?? '')
   const { terms } = await summary('ann', news)
-  assert.deepEqual({ ...terms, ...OPEN, write: 'admins' }, terms)
+  assert.deepEqual({ ...terms, ...OPEN, write: 'admins', change: 'admins' }, terms)
 
   await cluster.act('boss', 'join', { conversation: news })
   await invite('bea', 'Bea')

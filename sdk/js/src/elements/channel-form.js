@@ -71,10 +71,18 @@ function termsFields({ say }, channel) {
     read: () => ({
       ...(open.checked !== wasOpen && { listed: open.checked, join: open.checked ? 'anyone' : 'added' }),
       // Members who cannot write must not speak through the name or the topic.
-      ...(announcing.checked !== wasAnnouncing && { write: who(announcing), change: who(announcing) }),
+      ...(announcing.checked !== wasAnnouncing && { write: who(announcing), change: 'admins' }),
       ...(restricted.checked !== wasRestricted && { mention_all: who(restricted) }),
     }),
   }
+}
+
+/** Refuses the name of another open channel. @param {Context} context @param {string} name @param {string} [ownId] */
+async function checkName({ client, say }, name, ownId) {
+  const { conversations } = await client.browse({ text: name })
+  const isSame = (/** @type {string} */ other) =>
+    !name.localeCompare(other, undefined, { sensitivity: 'accent' })
+  if (conversations.some((it) => it.id !== ownId && isSame(it.name ?? ''))) throw new Error(say('nameTaken'))
 }
 
 /** @param {Context} context @param {string} suggestedName @param {(target: import('../roost.js').Target) => void} onCreated */
@@ -83,11 +91,12 @@ export function openNewChannel(context, suggestedName, onCreated) {
   const [description, terms] = [descriptionFields(context, suggestedName, ''), termsFields(context)]
   const create = async () => {
     const { name, topic } = description.read()
+    await checkName(context, name)
     const conversation = await client.createConversation({
       name,
       members: [],
       ...(topic && { data: { topic } }),
-      terms: { ...terms.read(), notices: true, quiet_threads: true },
+      terms: { ...terms.read(), change: 'admins', notices: true, quiet_threads: true },
     })
     return { conversation }
   }
@@ -105,6 +114,7 @@ export function openChannelSettings(context, opened) {
   const save = async () => {
     const { name, topic } = description ? description.read() : before
     const changedTerms = terms ? terms.read() : {}
+    if (name !== before.name || changedTerms.listed) await checkName(context, name, opened.id)
     const change = {
       ...(name !== before.name && { name }),
       // `data` is replaced as a whole.

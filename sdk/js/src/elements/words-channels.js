@@ -3,6 +3,7 @@
 export const en = {
   channel: 'Channel',
   newChannel: 'New channel',
+  nameTaken: 'An open channel has this name already.',
   channelName: 'Channel name',
   channelOwner: 'Owner',
   channelReadOnly: 'Only the owner and admins can write here.',
@@ -65,6 +66,7 @@ export const en = {
 export const zh = {
   channel: '频道',
   newChannel: '新建频道',
+  nameTaken: '已有同名的公开频道。',
   channelName: '频道名称',
   channelOwner: '所有者',
   channelReadOnly: '只有所有者和管理员可以在此发言。',

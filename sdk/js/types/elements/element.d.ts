@@ -17,6 +17,7 @@ export declare class RoostElement extends Base {
     static defaultLabels: Readonly<{
         channel: string;
         newChannel: string;
+        nameTaken: string;
         channelName: string;
         channelOwner: string;
         channelReadOnly: string;

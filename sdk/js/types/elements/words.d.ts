@@ -2,6 +2,7 @@
 export declare const ENGLISH: {
     channel: string;
     newChannel: string;
+    nameTaken: string;
     channelName: string;
     channelOwner: string;
     channelReadOnly: string;

@@ -35,14 +35,18 @@ impl Model {
                 Retention::UntilDelivered { .. } => awaited.get(id).map_or(u64::MAX, |it| *it),
                 Retention::Forever | Retention::Ttl { .. } => 0,
             };
-            let retentions = [known.retention].into_iter().chain(self.due_default(id));
-            let ttl_ms = retentions.filter_map(Retention::ttl_ms).min();
+            let ttl_ms = known.retention.ttl_ms();
+            // What has expired does not return with the default.
+            let time_ms = match self.due_default(id) {
+                Some(_) => self.visibility_time_ms().max(self.settled_ms()),
+                None => self.settled_ms(),
+            };
             let has_cause = |message: &&Message| {
                 // An expired streaming message will never be completed.
                 let is_streaming = message.progress() == Progress::Streaming
                     && message.expires_at_ms.is_none_or(|ends_ms| self.settled_ms() < ends_ms);
                 message.seq <= delivered_to && !is_streaming
-                    || ttl_ms.is_some_and(|ttl_ms| message.at_ms + ttl_ms <= self.settled_ms())
+                    || ttl_ms.is_some_and(|ttl_ms| message.at_ms + ttl_ms <= time_ms)
                     || message.at_ms < evicted_before_ms
             };
             let more =

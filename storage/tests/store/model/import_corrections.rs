@@ -16,7 +16,6 @@ use roost_storage::retention::Retention;
 use roost_storage::store::MetadataKey;
 
 use super::governance::check_limits;
-use super::governance::is_keyed_direct;
 use super::imports::require_valid;
 use super::{Model, unsupported_version};
 
@@ -132,10 +131,9 @@ impl Model {
             }
             Import::Restrict { user, restriction } => self.restrict(user, restriction),
             Import::Hold { source, note } => {
-                let is_keyed = matches!(source, Source::KeyedDirect(..));
-                let id = self.resolve_source(&source)?.filter(|id| {
-                    is_keyed_direct(id) == is_keyed && self.check_not_importing(id).is_err()
-                });
+                let id = self
+                    .resolve_source(&source)?
+                    .filter(|id| self.check_not_importing(id).is_err());
                 self.set_hold(HoldSubject::Conversation(id.ok_or(Rejection::Changed)?), Some(note))
             }
             _ => panic!("the model lacks {import:?}"),

@@ -521,7 +521,7 @@ impl Seen {
             | Command::SetLegalHold { .. } => self.administered(command),
             Command::EndGuests | Command::SweepPreserved => {}
             Command::TrimStream { conversation } | Command::FollowDefault { conversation } => {
-                self.conversation(conversation)
+                self.conversation(conversation);
             }
             Command::RestoreUser { user } | Command::Retired(Retired::Erase { user }) => {
                 self.user("user", user);

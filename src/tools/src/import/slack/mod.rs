@@ -161,7 +161,10 @@ impl Slack<'_, '_> {
         if matches!(list, "mpims.json" | "dms.json") {
             // In Slack, nobody owns it or adds to it.
             (terms["managed"], terms["add"]) = (true.into(), "backend".into());
-        } else if list == "channels.json" && it["is_private"] != true {
+        } else {
+            terms["change"] = "admins".into();
+        }
+        if list == "channels.json" && it["is_private"] != true {
             match self.is_organization {
                 true => self.findings.count("Slack public channels that stay private, since the export has several workspaces"),
                 false => (terms["join"], terms["listed"]) = ("anyone".into(), true.into()),
@@ -207,6 +210,8 @@ impl Slack<'_, '_> {
         for field in ["topic", "purpose"] {
             match text(&it[field]["value"]).map(|it| roost_slack::plain(it, &self.names)) {
                 Some(text) if field.len() + text.len() <= MAX_DATA_BYTES / 2 => {
+                    // Most channels have only a purpose, which then is their topic.
+                    let field = if line["data"].is_null() { "topic" } else { field };
                     line["data"][field] = text.into();
                 }
                 Some(_) => {
