@@ -28,7 +28,7 @@ const MAX_UPLOADS = 2
 const MAX_FAILED = 20
 /** A wait for a limit is shown from this length on, in milliseconds. */
 const SHOWN_WAIT = 2_000
-/** The `seq` of an answered reaction, until the queue's tail is known. */
+/** The `seq` of an answered reaction or notification level, until the queue's tail is known. */
 const UNKNOWN = Number.MAX_SAFE_INTEGER
 
 /** Whether a restore may have changed what a message refers to. @param {Omit<Outgoing, 'place'>} entry @param {string[]} [reused] conversation IDs */
@@ -182,7 +182,7 @@ export class Outbox {
     if (!lost || connection !== this.#connection) this.pump()
   }
 
-  /** A reaction's response names no item, and one that changes nothing has none. @param {Connection} connection @param {Outgoing} entry */
+  /** Some responses name no item, and a write that changes nothing has none. @param {Connection} connection @param {Outgoing} entry */
   async #locate(connection, entry) {
     const seq = await queueTail(connection).catch(() => 0)
     if (connection.why) return
@@ -269,7 +269,9 @@ async function perform(connection, { operation, conversation, client_id, fields 
     return void (await connection.request('arrange', { conversation, unread: true }))
   if (operation === 'join') return void (await connection.request('join', { conversation }))
   if (operation === 'leave') return void (await connection.request('leave', { conversation }))
-  await connection.request('react', { conversation, seq, reaction, on })
+  if (operation === 'set_notifications')
+    await connection.request(operation, { conversation, on, mentions: fields?.mentions_only })
+  else await connection.request('react', { conversation, seq, reaction, on })
   return UNKNOWN
 }
 

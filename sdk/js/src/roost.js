@@ -747,13 +747,17 @@ export class Roost {
   }
 
   /**
-   * Turns the notifications of a conversation off or on, for all devices of the user.
+   * Turns the notifications of a conversation off or on, for all devices of the user, through the outbox.
    * @param {string} conversation
    * @param {boolean} on
    * @param {{ mentions?: boolean }} [except] while they are off, `mentions` lets those through that mention the user
    */
   async setNotifications(conversation, on, { mentions } = {}) {
-    await this.request('set_notifications', { conversation, on, mentions })
+    await this.#enqueue({
+      conversation,
+      operation: 'set_notifications',
+      fields: { on, mentions_only: mentions },
+    })
   }
 
   /** Whether a message is to notify the user now, by the rule that push notifications follow. @param {Place} message @returns {Promise<boolean>} */

@@ -133,7 +133,14 @@ export class State {
       const row = stored && (rows.get(stored.id) ?? stored)
       if (!row) continue
       if (entry.error) rows.set(row.id, { ...row, refused: true })
-      else if (entry.operation)
+      else if (entry.operation === 'set_notifications') {
+        const { on, mentions_only } = entry.fields ?? {}
+        rows.set(row.id, {
+          ...row,
+          notifications: on ? undefined : false,
+          mentions_only: (!on && mentions_only) || undefined,
+        })
+      } else if (entry.operation)
         rows.set(row.id, { ...row, last: (row.last && amended(row.last, [entry])) ?? null })
       else
         rows.set(row.id, {

@@ -233,8 +233,8 @@
  * @property {number} [ttl_ms]
  * @property {boolean} [keep_unread]
  * @property {number} [restores] the position's when it was written
- * @property {'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'join' | 'leave'} [operation] `seq` is then the queue position that shows its effect
- * @property {Pick<Message, 'body' | 'data' | 'mentions' | 'mention_all'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean }} [fields] of the operation
+ * @property {'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'set_notifications' | 'join' | 'leave'} [operation] `seq` is then the queue position that shows its effect
+ * @property {Pick<Message, 'body' | 'data' | 'mentions' | 'mention_all'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean, mentions_only?: boolean }} [fields] of the operation
  * @property {Attachment[]} [uploaded] `files`, once the local ones are uploaded
  * @property {boolean} [reuploaded] an upload expired, and was started again
  */

@@ -106,6 +106,20 @@ test('hits are text with marks, newest first, and narrow down by chat, sender an
   await status('1 result')
 })
 
+test('a Markdown hit has no markup, unless the match is in it', async () => {
+  await cluster.upgraded()
+  await cluster.call('PUT', '/v1/search/settings', { enabled: true })
+  await until('the index', async () => (await cluster.call('GET', '/v1/search/status')).state === 'ready')
+  for (const body of ['**Run** redeploy, then `deploy`', '[steps](https://example.org/deploy)'])
+    await bob.send({ to: 'mo', body, content_type: 'text/markdown' })
+  await open(`<roost-chat ${as('mo')}></roost-chat>`)
+  await page.evaluate('chat.search("deploy")')
+  await hit('Run redeploy, then deploy').waitFor()
+  await hit('[steps](https://example.org/deploy)').waitFor()
+  await marks('deploy', 'deploy')
+  assert.match(await hit('Run').innerHTML(), /then <mark/)
+})
+
 nightly('by keyboard it pages, jumps far back and into a thread, and returns to the newest', async () => {
   const conversation = await bob.createConversation({ name: 'Archive', members: ['eve'] })
   await bob.send({ conversation, body: 'root' })

@@ -120,7 +120,11 @@ test('each call asks what the protocol has, and gives what it answers', async ()
   ]
   for (const [call, answer, operation, fields] of calls) {
     assert.deepEqual(await call(), answer, operation)
-    assert.deepEqual(node.asked[node.asked.length - 1], { operation, fields })
+    // A write in the outbox may be followed by a request for the queue's tail.
+    assert.deepEqual(node.asked.filter((asked) => asked.operation === operation).at(-1), {
+      operation,
+      fields,
+    })
   }
   const found = await roost.conversation('d-bob')
   assert.deepEqual([found.title, found.terms, found.pins, found.banned], ['bob', terms, [7], ['mallory']])

@@ -34,10 +34,20 @@ test('a name or an ID after an @ mentions its members', () => {
 })
 
 test('everybody is mentioned only by a whole word', () => {
-  const texts = ['@channel', 'hi @All!', '@所有人请看', '@channels', '@all-hands', 'x@all', '`@channel`']
+  const texts = [
+    '@channel',
+    'hi @All!',
+    '@所有人请看',
+    '@here now',
+    '@hereford',
+    '@channels',
+    '@all-hands',
+    'x@all',
+    '`@channel`',
+  ]
   assert.deepEqual(
     texts.filter((text) => mentionsAll(proseOf(text, true))),
-    texts.slice(0, 3),
+    texts.slice(0, 4),
   )
 })
 

@@ -515,7 +515,7 @@ export declare class Roost {
     /** Ends this browser's Web Push subscription at once, and resolves when the cluster has removed it too. */
     unsubscribePush(): Promise<void>;
     /**
-     * Turns the notifications of a conversation off or on, for all devices of the user.
+     * Turns the notifications of a conversation off or on, for all devices of the user, through the outbox.
      * @param {string} conversation
      * @param {boolean} on
      * @param {{ mentions?: boolean }} [except] while they are off, `mentions` lets those through that mention the user

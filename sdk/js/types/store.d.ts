@@ -63,13 +63,14 @@ export declare class MemoryStore implements Store {
         ttl_ms?: number;
         keep_unread?: boolean;
         restores?: number;
-        operation?: 'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'join' | 'leave';
+        operation?: 'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'set_notifications' | 'join' | 'leave';
         fields?: Pick<import("./types.js").Message, 'body' | 'data' | 'mentions' | 'mention_all'> & {
             seq?: number;
             version?: number;
             follows?: string;
             reaction?: string;
             on?: boolean;
+            mentions_only?: boolean;
         };
         uploaded?: import("./types.js").Attachment[];
         reuploaded?: boolean;

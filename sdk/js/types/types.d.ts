@@ -363,7 +363,7 @@ export type OutgoingFields = {
     /**
      * `seq` is then the queue position that shows its effect
      */
-    operation?: 'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'join' | 'leave';
+    operation?: 'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'set_notifications' | 'join' | 'leave';
     /**
      * of the operation
      */
@@ -373,6 +373,7 @@ export type OutgoingFields = {
         follows?: string;
         reaction?: string;
         on?: boolean;
+        mentions_only?: boolean;
     };
     /**
      * `files`, once the local ones are uploaded
@@ -732,8 +733,8 @@ export type Folder = {
  * @property {number} [ttl_ms]
  * @property {boolean} [keep_unread]
  * @property {number} [restores] the position's when it was written
- * @property {'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'join' | 'leave'} [operation] `seq` is then the queue position that shows its effect
- * @property {Pick<Message, 'body' | 'data' | 'mentions' | 'mention_all'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean }} [fields] of the operation
+ * @property {'edit' | 'recall' | 'react' | 'pin' | 'mark_unread' | 'set_notifications' | 'join' | 'leave'} [operation] `seq` is then the queue position that shows its effect
+ * @property {Pick<Message, 'body' | 'data' | 'mentions' | 'mention_all'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean, mentions_only?: boolean }} [fields] of the operation
  * @property {Attachment[]} [uploaded] `files`, once the local ones are uploaded
  * @property {boolean} [reuploaded] an upload expired, and was started again
  */

@@ -134,12 +134,48 @@ test("a group's namesakes have their IDs, and a dialog keeps a message unread", 
   await until('it is read', async () => (await cluster.act('eli', 'unread', {})).unread === 0)
 })
 
-test('the composer says that new messages expire', async () => {
+test('the composer says which messages expire', async () => {
   const page = await join('fay')
   const { conversation } = await cluster.act('boss', 'send', { to: 'fay', body: 'off the record' })
   await openChat(page, 'off the record')
   await cluster.act('boss', 'set_retention', { conversation, retention: { ttl_ms: 2 * 86_400_000 } })
   await page.locator('[part~=lifetime]').getByText('New messages disappear after 2 days').waitFor()
+  const retention = { ttl_ms: 3 * 86_400_000 }
+  await cluster.act('boss', 'set_retention', { conversation: await group('fay', 'Brief'), retention })
+  await openChat(page, 'Brief')
+  await page.getByText(/^Messages disappear after 3 days/).waitFor()
+})
+
+test('a join notice from Slack is a line that names the person once', async () => {
+  const page = await join('ivo')
+  const conversation = await group('ivo', 'Imported')
+  const notice = { system: true, body: '@Old Hand has joined the channel', client_id: 'notice' }
+  await cluster.call('POST', `/v1/conversations/${conversation}/messages`, notice)
+  await openChat(page, 'Imported')
+  await page.locator('[part~=change]', { hasText: /^Old Hand has joined the channel/ }).waitFor()
+})
+
+test('a notification level that is chosen offline shows at once, survives a reload and is sent later', async () => {
+  const page = await join('joy')
+  const conversation = await group('joy', 'Noisy')
+  let isCut = true
+  await page.routeWebSocket(/./, (socket) => (isCut ? socket.close() : void socket.connectToServer()))
+  await openChat(page, 'Noisy')
+  await page.reload()
+  const level = page.getByLabel('Mentions', { exact: true })
+  await press(page, 'Details')
+  await level.check()
+  await until('it is in the outbox', () => stores(page, 'set_notifications'))
+  await page.reload()
+  await press(page, 'Details')
+  assert.ok(await level.isChecked())
+  const isSent = async () =>
+    Boolean((await cluster.act('joy', 'conversation', { conversation })).conversation.mentions_only)
+  assert.equal(await isSent(), false)
+  isCut = false
+  await until('it is sent', isSent)
+  await until('it has left the outbox', async () => !(await stores(page, 'set_notifications')))
+  assert.ok(await level.isChecked())
 })
 
 test('a sign-out from elsewhere deletes the history, also if the page is closed or the token has expired', async () => {

@@ -37,6 +37,10 @@ export function changeText({ say, locale, nameOf, distinctNameOf }, message) {
   })
 }
 
+/** The sentence of a join or leave notice that was imported from Slack, or else nothing. @param {Message} message */
+export const importedChangeText = ({ system, body = '' }) =>
+  (system && /^@(.+ has (joined|left) the (channel|group))$/.exec(body)?.[1]) || ''
+
 /**
  * One line for two consecutive ones, if they say the same about different people.
  * @param {Message} first @param {Message} second @returns {Message | undefined}

@@ -38,27 +38,23 @@ export function drawAbout(context, channel) {
 }
 
 /** Draws the choice of what notifies. @param {Context} context @param {string} conversation */
-export function levelChoice({ client, say, changed, online }, conversation) {
+export function levelChoice(context, conversation) {
+  const { client, say, changed } = context
   const levels = /** @type {(Level)[]} */ (Object.keys(LEVELS))
   const radios = levels.map(() => el('input', { type: 'radio', name: 'level' }))
   /** The user's choice, until the list has it or it has failed. @type {Level | undefined} */
   let chosen
-  /** Arrow keys make several choices in a row, which must arrive in order. @type {Promise<unknown>} */
-  let saving = Promise.resolve()
 
   /** @param {Level} level */
-  async function choose(level) {
+  function choose(level) {
     const { on, mentions } = LEVELS[level]
-    const save = () => online(() => client.setNotifications(conversation, on, { mentions }))
     chosen = level
-    saving = saving.then(save, save)
-    try {
-      await saving
-    } catch (error) {
+    const write = client.setNotifications(conversation, on, { mentions })
+    write.catch(() => {
       chosen = undefined
       changed()
-      throw error
-    }
+    })
+    return context.awaitQueued(write)
   }
 
   return (/** @type {Conversation} */ row, /** @type {Attempt} */ attempt) => {

@@ -160,7 +160,7 @@ export class Composer {
         h(
           'p',
           { class: 'slow', part: 'lifetime' },
-          say('lifetime', { time: intervalOf(context, lifetimeMs) }),
+          say(row?.new_ttl_ms ? 'lifetime' : 'retention', { time: intervalOf(context, lifetimeMs) }),
         ),
       this.#tray.draw(draft),
       h(

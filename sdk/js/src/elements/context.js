@@ -76,7 +76,7 @@ export class Context {
   }
 
   /**
-   * Waits briefly for an edit or a leave in the outbox. A later failure goes to `onLateFailure`.
+   * Waits briefly for a write in the outbox. A later failure goes to `onLateFailure`.
    * @param {Promise<void>} write @param {(error: unknown) => void} [onLateFailure]
    */
   async awaitQueued(write, onLateFailure = () => {}) {

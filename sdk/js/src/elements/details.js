@@ -41,7 +41,7 @@ export function openDetails(context, { id, kind, with: other, preview }, chat) {
     dialog.close()
     chat.left()
   }
-  const mute = (/** @type {boolean} */ on) => online(() => client.setNotifications(id, !on))
+  const mute = (/** @type {boolean} */ on) => context.awaitQueued(client.setNotifications(id, !on))
   const pin = (/** @type {boolean} */ pinned) => online(() => client.arrange(id, { pinned }))
   const hide = () => {
     const question = { title: say('hide'), text: say('hideText'), action: say('hideAction') }

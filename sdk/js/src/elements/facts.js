@@ -3,7 +3,7 @@
 
 import { isChange } from '../items.js'
 import { isRegenerable, statusOf } from './assistant.js'
-import { changeText } from './changes.js'
+import { changeText, importedChangeText } from './changes.js'
 import { summaryOf } from './file-words.js'
 import { formatOf, plainTextOf } from './markdown.js'
 import { isAddressed, isStored, may, mayChange, mayStop } from './rights.js'
@@ -124,7 +124,7 @@ export function rowModelOf(context, messages, index, view) {
   const showsSender = (row !== undefined && row.kind !== 'direct') || isThirdParty || isObserving
   const writes = unconfirmedWrites(context, message)
   const isRecalling = writes.some(({ operation }) => operation === 'recall')
-  const change = isChange(message) ? changeText(context, message) : ''
+  const change = isChange(message) ? changeText(context, message) : importedChangeText(message)
   const stored = isStored(message) && !isRecalling && !change
   const [write, isOwn] = [row ? may(row, 'write') : view.isNew, stored && mayChange(message, user)]
   const author = message.data?.[FORWARDED]

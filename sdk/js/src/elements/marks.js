@@ -48,6 +48,26 @@ export function marked(text, ranges, contextWidth) {
 }
 
 /**
+ * Like `marked`, for a body that is shown without its markup. If that would hide a match, as in a link's address, the
+ * body is shown as it was written.
+ * @param {string} plain @param {string} body @param {Range[]} ranges in `body` @param {number} contextWidth
+ */
+export function markedPlain(plain, body, ranges, contextWidth) {
+  /** @type {Range[]} */
+  const moved = []
+  for (const [from, to] of ranges) {
+    const match = body.slice(from, to)
+    const pieces = plain.split(match)
+    const before = pieces.slice(0, body.slice(0, from).split(match).length).join(match).length
+    if (pieces.length !== body.split(match).length || before < (moved.at(-1)?.[1] ?? 0))
+      return marked(body, ranges, contextWidth)
+    moved.push([before, before + match.length])
+    if (before > moved[0][0] + MAX_EXCERPT_LENGTH) break
+  }
+  return marked(plain, moved, contextWidth)
+}
+
+/**
  * Like `marked`, for a file name. Invisible characters are replaced, so that they cannot disguise the extension.
  * @param {{ name: string }} file @param {Range[]} ranges @param {number} contextWidth
  */

@@ -6,7 +6,7 @@ import { mayBrowse } from './channels.js'
 import { el, hasFocus, icon, isComposing, label } from './dom.js'
 import { causeText, reasonText } from './error-words.js'
 import { textOf } from './facts.js'
-import { marked, markedName } from './marks.js'
+import { markedName, markedPlain } from './marks.js'
 import { drawName } from './portrait.js'
 import { render } from './render.js'
 import { keyOf, Results } from './results.js'
@@ -295,7 +295,7 @@ export class SearchPanel {
       el('span', { class: 'when' }, whenOf(context, message)),
     )
     if (message.body || !file)
-      node.append(line(...marked(message.body || textOf(context, message), ranges, contextWidth)))
+      node.append(line(...markedPlain(textOf(context, message), message.body ?? '', ranges, contextWidth)))
     if (file) node.append(line(icon('file', 14), ...markedName(file, files[0].ranges, contextWidth)))
   }
 }

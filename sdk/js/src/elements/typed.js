@@ -5,7 +5,7 @@ import { splitMentions } from './links.js'
 /** @typedef {[user: string, name: string]} Person */
 
 /** The words that address all members after an `@`. */
-export const EVERYBODY = ['channel', 'all', 'everyone', '所有人']
+export const EVERYBODY = ['channel', 'all', 'everyone', 'here', '所有人']
 
 /** A user's first name, and an ID without its e-mail domain. @param {Person} person */
 const shortNamesOf = ([user, name]) => [name.split(/\s/)[0], user.split('@')[0]].filter(Boolean)

@@ -264,6 +264,7 @@ export const en = {
   noMessages: 'No messages yet.',
   observing: 'You are reading this conversation without being a member.',
   lifetime: 'New messages disappear after {time}.',
+  retention: 'Messages disappear after {time}.',
   slowMode: 'Slow mode: {time} between messages.',
   tooSoon: 'Slow mode is on. This will be sent at {time}.',
   conflict: 'The message was changed elsewhere, so your edit was not saved:',

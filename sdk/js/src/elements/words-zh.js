@@ -263,6 +263,7 @@ export const zh = {
   noMessages: '还没有消息。',
   observing: '您正在以非成员身份查看此会话。',
   lifetime: '新消息将在 {time}后消失。',
+  retention: '消息将在发送 {time}后消失。',
   slowMode: '慢速模式：每 {time}可发送一条消息。',
   tooSoon: '已开启慢速模式。此消息将于 {time} 发送。',
   conflict: '这条消息已在别处被修改，您的编辑未保存：',

@@ -20,7 +20,7 @@ export declare class Context {
     /** @param {import('./host.js').Host} host @param {import('../roost.js').Roost} client */
     constructor(host: import('./host.js').Host, client: import('../roost.js').Roost);
     /**
-     * Waits briefly for an edit or a leave in the outbox. A later failure goes to `onLateFailure`.
+     * Waits briefly for a write in the outbox. A later failure goes to `onLateFailure`.
      * @param {Promise<void>} write @param {(error: unknown) => void} [onLateFailure]
      */
     awaitQueued(write: Promise<void>, onLateFailure?: (error: unknown) => void): Promise<void>;

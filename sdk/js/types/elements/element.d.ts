@@ -320,6 +320,7 @@ export declare class RoostElement extends Base {
         noMessages: string;
         observing: string;
         lifetime: string;
+        retention: string;
         slowMode: string;
         tooSoon: string;
         conflict: string;

@@ -305,6 +305,7 @@ export declare const ENGLISH: {
     noMessages: string;
     observing: string;
     lifetime: string;
+    retention: string;
     slowMode: string;
     tooSoon: string;
     conflict: string;
