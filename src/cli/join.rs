@@ -14,6 +14,7 @@ use reqwest::Method;
 use roost_api::authority::CA_CERTIFICATES_PATH;
 use roost_api::nodes::{JOIN_PATH, JoinRequest, NodeAdded, NodeCertificate};
 use roost_cluster::Timing;
+use roost_config::MemoryBudget;
 use roost_config::joined::{Joined, Pending};
 use roost_config::keys::{ClusterKeys, Newcomer, from_pem, to_pem};
 use roost_config::{DEFAULT_DATA, DEFAULT_LISTEN, DEFAULT_PEER_LISTEN, NodeConfig, Settings};
@@ -60,6 +61,11 @@ pub(crate) struct Join {
 }
 
 impl Join {
+    /// The node's memory budget. Faulty settings are reported when it runs.
+    pub(super) fn memory(&self) -> MemoryBudget {
+        self.node.load().map(|config| config.memory).unwrap_or_default()
+    }
+
     /// Joins, and runs the node.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let settings = self.node.settings()?;
@@ -76,7 +82,7 @@ impl Join {
                 );
             }
             if self.node.is_check() {
-                return self.node.run().await;
+                return self.node.run(self.node.load()?).await;
             }
             // An interrupted join resumes with the same addresses.
             let settings = settings.or(previous_join.map(Settings::from).unwrap_or_default());
@@ -101,7 +107,7 @@ impl Join {
             note!("start the node now, with the same settings: it then finishes joining");
             return Ok(());
         }
-        self.node.run().await
+        self.node.run(self.node.load()?).await
     }
 }
 

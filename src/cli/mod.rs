@@ -10,6 +10,7 @@ use std::{env, thread};
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use futures_util::future::LocalBoxFuture;
+use roost_config::MemoryBudget;
 use roost_config::quote::{abridge, escape_except};
 use roost_config::variables::without_empty;
 use roost_tools::{
@@ -108,7 +109,9 @@ pub fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     let outcome = match command {
-        Command::Serve(serve) => run(serve.run()),
+        Command::Serve(serve) => {
+            serve.load().and_then(|config| run_boxed(config.memory, Box::pin(serve.run(config))))
+        }
         Command::Dev(dev) => run(dev.run()),
         Command::Open(open) => run(open.run()),
         Command::Webhook(webhook) => run(webhook.run()),
@@ -143,7 +146,7 @@ pub fn main() -> ExitCode {
         Command::Wait(wait) => run(wait.run()),
         Command::Health(health) => run(health.run()),
         Command::Node(node) => run(node.run()),
-        Command::Join(join) => run(join.run()),
+        Command::Join(join) => run_boxed(join.memory(), Box::pin(join.run())),
         Command::Recover(recover) => run(recover.run()),
         Command::Bench(bench) => run(bench.run()),
         Command::Prove(prove) => prove.run(),
@@ -175,20 +178,27 @@ fn print(answer: &clap::Error) -> std::io::Result<()> {
 
 /// Runs a command that needs the async runtime.
 fn run(command: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
-    run_boxed(Box::pin(command))
+    run_boxed(MemoryBudget::default(), Box::pin(command))
 }
 
 /// How long a blocking thread waits for work. The allocator keeps memory for each thread until it ends, and periodic jobs
 /// wake the threads in turn, so a longer time would keep all those of a burst.
 const IDLE_THREAD_TIME: std::time::Duration = std::time::Duration::from_millis(500);
 
+/// Tokio's default, which holds without a memory budget.
+const MAX_BLOCKING_THREADS: usize = 512;
+
 /// Not generic: a runtime's loop is much to compile for each command.
-fn run_boxed(command: LocalBoxFuture<'_, anyhow::Result<()>>) -> anyhow::Result<()> {
+fn run_boxed(
+    memory: MemoryBudget,
+    command: LocalBoxFuture<'_, anyhow::Result<()>>,
+) -> anyhow::Result<()> {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     // Who set this knows better.
     if env::var_os("TOKIO_WORKER_THREADS").is_none() {
         runtime.worker_threads(worker_threads());
     }
+    runtime.max_blocking_threads(memory.blocking_threads(MAX_BLOCKING_THREADS));
     let runtime = runtime.thread_keep_alive(IDLE_THREAD_TIME).enable_all().build()?;
     let outcome = runtime.block_on(command);
     // A blocked read of stdin must not hold up the end.

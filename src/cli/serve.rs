@@ -100,8 +100,7 @@ impl Serve {
     }
 
     /// Runs the node until a signal stops it or it fails.
-    pub(crate) async fn run(self) -> anyhow::Result<()> {
-        let mut config = self.load()?;
+    pub(crate) async fn run(&self, mut config: NodeConfig) -> anyhow::Result<()> {
         check::connection_limit(&config)?;
         check::metrics_port(&config)?;
         if self.check {

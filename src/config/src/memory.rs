@@ -19,6 +19,11 @@ const BUDGET_PER_WEBSOCKET: usize = 64 * KIB;
 const BUDGET_PER_QUIC_SESSION: usize = 256 * KIB;
 /// The budget for each HTTP connection, whose buffers take up to an eighth of that.
 const BUDGET_PER_HTTP_CONNECTION: usize = MIB;
+/// The threads for blocking work that every node may have: more than its jobs can keep waiting.
+const MIN_BLOCKING_THREADS: usize = 16;
+/// The budget for each further one. A busy node's tasks move from thread to thread, and the allocator then keeps up to
+/// 3 MiB for each.
+const BUDGET_PER_THREAD: usize = 32 * MIB;
 
 /// A use of memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -146,6 +151,11 @@ impl MemoryBudget {
     /// How many QUIC sessions may be open.
     pub fn quic_sessions(self, default: usize) -> usize {
         self.count(BUDGET_PER_QUIC_SESSION, default)
+    }
+
+    /// How many threads may do blocking work. Further work waits for one.
+    pub fn blocking_threads(self, default: usize) -> usize {
+        MIN_BLOCKING_THREADS + self.count(BUDGET_PER_THREAD, default - MIN_BLOCKING_THREADS)
     }
 
     /// How many HTTP connections may be open.

@@ -119,6 +119,7 @@ impl Invite {
             (false, Some(_)) => print_list(&made.invitations)?,
             (false, None) => made.invitations.iter().try_for_each(print_link)?,
         }
+        self.until.inspect(|until_ms| note!("A guest's access ends at {}.", time(*until_ms)));
         made.advice.iter().for_each(|line| note!("note: {}", text(line)));
         Ok(())
     }

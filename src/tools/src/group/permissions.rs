@@ -157,7 +157,7 @@ impl Archive {
             .api()?
             .submit::<Value>(Method::PATCH, &CONVERSATION_PATH.fill([&id]), &change)
             .await?;
-        say!("{} is {}", name(id), if is_archived { "archived" } else { "not archived" });
+        say!("{} is {}", name(id), if is_archived { "archived" } else { "no longer archived" });
         Ok(())
     }
 }
