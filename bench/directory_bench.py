@@ -12,6 +12,7 @@ import string
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
+from http import HTTPStatus
 from pathlib import Path
 from random import Random
 
@@ -36,10 +37,15 @@ class Company:
             node.run("import", lines, "--rate", "0")
         node.run("policy", "preset", "unlimited")
         node.run("policy", "directory=anyone")
-        token = node.token("newcomer")
-        self.device = stack.enter_context(closing(Device(node.port, token, "laptop")))
-        self.api = stack.enter_context(closing(Api(node.port, token, node.assert_running)))
+        self.node, self.stack = node, stack
+        self.sign_in("visitor")
         self.unjoined = [it["id"] for it in self._browse({})]
+
+    def sign_in(self, user: str) -> None:
+        """Makes the next requests as this user."""
+        node, token = self.node, self.node.token(user)
+        self.device = self.stack.enter_context(closing(Device(node.port, token, "laptop")))
+        self.api = self.stack.enter_context(closing(Api(node.port, token, node.assert_running)))
 
     def _name(self) -> str:
         return " ".join("".join(self.random.choices(string.ascii_lowercase, k=7)) for _ in range(2))
@@ -56,6 +62,11 @@ class Company:
     def _browse(self, fields: Json) -> list[Json]:
         return list(self.device.call("browse", {"limit": PAGE, **fields})["conversations"])
 
+    def _people(self, name: str) -> list[Json]:
+        status, body = self.api.request_once("GET", f"/v1/people?name={name}&limit={PAGE}")
+        assert status == HTTPStatus.OK, body
+        return list(json.loads(body)["people"])
+
     def list_channels(self) -> None:
         """The first page."""
         assert len(self._browse({})) == PAGE
@@ -71,8 +82,22 @@ class Company:
 
     def find_person(self) -> None:
         """By the start of the last name."""
-        start = self.random.choice(self.people).split()[1][:5]
-        assert self.api.call("GET", f"/v1/people?name={start}&limit={PAGE}")["people"]
+        assert self._people(self.random.choice(self.people).split()[1][:5])
+
+    def find_many_people(self) -> None:
+        """By one letter."""
+        assert self._people(self.random.choice(string.ascii_lowercase))
+
+
+#: Each request with its user and the policy `profile_readers`. A user has 120 searches a minute.
+MEASUREMENTS = (
+    (Company.list_channels, "visitor", "anyone"),
+    (Company.find_channel, "visitor", "anyone"),
+    (Company.join, "member", "anyone"),
+    (Company.find_person, "stranger", "anyone"),
+    (Company.find_many_people, "stranger", "anyone"),
+    (Company.find_many_people, "member", "shared"),
+)
 
 
 def milliseconds(request: Callable[[Company], None], company: Company) -> float:
@@ -92,13 +117,16 @@ def main() -> None:
             Company(stack.enter_context(new_cluster(binary, 1)).nodes[0], size, stack)
             for size in (SMALL, LARGE)
         ]
-        requests = (Company.list_channels, Company.find_channel, Company.join, Company.find_person)
-        for request in requests:
+        for request, user, readers in MEASUREMENTS:
+            for company in companies:
+                company.node.run("policy", f"profile_readers={readers}")
+                company.sign_in(user)
             rounds = [[milliseconds(request, it) for it in companies] for _ in range(PAGE)]
             small, large = map(statistics.median, zip(*rounds, strict=True))
             print(
-                f"{request.__name__}: {small:.2f} ms small, {large:.2f} ms large, "
-                f"{large / small:.1f} times; the first large one {rounds[0][1]:.0f} ms"
+                f"{request.__name__}, profile_readers={readers}: {small:.2f} ms small, "
+                f"{large:.2f} ms large, {large / small:.1f} times; "
+                f"the first large one {rounds[0][1]:.0f} ms"
             )
 
 
