@@ -9,7 +9,7 @@ import { setTimeout } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 
 const [sdk, addresses, ...tokens] = process.argv.slice(2)
-/** @type {typeof import('../../sdk/js/src/node.js')} */
+/** @type {typeof import('../../sdk/js/src/index.js')} */
 const { MemoryStore, Roost } = await import(sdk)
 
 /** @param {() => unknown} look @param {unknown} expected */

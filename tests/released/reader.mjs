@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 
 const [sdk, address, token, conversation] = process.argv.slice(2)
-/** @type {typeof import('../../sdk/js/src/node.js')} */
+/** @type {typeof import('../../sdk/js/src/index.js')} */
 const { Roost } = await import(sdk)
 
 /** Resolves once a live value is as wanted. @template T @param {import('../../sdk/js/src/live.js').Live<T>} live @param {(value: T) => boolean} isWanted */

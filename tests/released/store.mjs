@@ -6,7 +6,6 @@
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
-import { NodeWebSocket } from '../../sdk/js/src/node-websocket.js'
 import * as today from '../../sdk/js/src/react-native.js'
 
 const [sources, address, token] = process.argv.slice(2)
@@ -37,7 +36,6 @@ function start(sdk, isOnline) {
     nodes: [address],
     user: 'olga',
     token: isOnline ? token : () => new Promise(() => {}),
-    WebSocket: /** @type {any} */ (NodeWebSocket),
     fetch: isOnline ? recordingFetch : () => Promise.reject(new TypeError('no network')),
     AppState: { addEventListener: () => ({ remove() {} }) },
     storage: {

@@ -155,7 +155,7 @@ export class SequenceList {
   async #fetch(after, last) {
     /** @type {Map<number, Item>} */
     const items = new Map()
-    for (let from = Math.max(after, this.#head - 1); from < last; ) {
+    for (let from = Math.max(after, this.#head - 1); from < last;) {
       const page = await this.options.load(from, last - from)
       for (const item of page.items) if (item.seq <= last) items.set(item.seq, item)
       if (!page.more || !page.items.length) break

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { afterEach, test } from 'node:test'
-import { Roost } from '../../sdk/js/src/node.js'
+import { Roost } from '../../sdk/js/src/index.js'
 import { Source } from '../../sdk/js/test/source.js'
 import { choose, errorsOf, horizontalOverflow, nightly, setUp, until, visit } from './support.js'
 

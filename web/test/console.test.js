@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, request as forward } from 'node:http'
 import { test } from 'node:test'
-import { Roost } from '../../sdk/js/src/node.js'
+import { Roost } from '../../sdk/js/src/index.js'
 import { Cluster } from '../../sdk/js/test/cluster.js'
 import { errorsOf, horizontalOverflow, nightly, setUp, until, visit } from './support.js'
 

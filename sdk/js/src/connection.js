@@ -76,14 +76,14 @@ export class Connection {
   static open(node, Socket, platform, patience, pushed, abandoned) {
     const socket = new Socket(`${platform.base(node).replace(/^http/, 'ws')}/v1/ws`, 'roost.v1.json')
     return new Promise((resolve, reject) => {
-      const fail = (/** @type {{ reason?: string, retry_after_ms?: number } | undefined} */ event) => {
+      const fail = (/** @type {{ reason?: string } | undefined} */ event) => {
         clearTimeout(timer)
         socket.onclose = null
         // On phones, closing a socket that is not open yet may do nothing.
         socket.onopen = () => socket.close()
         socket.close()
         const message = `no answer from ${node}${event?.reason ? `: ${event.reason}` : ''}`
-        reject(new RoostError('lost', message, { retry: true, retry_after_ms: event?.retry_after_ms }))
+        reject(new RoostError('lost', message, { retry: true }))
       }
       const timer = setTimeout(fail, patience)
       abandoned?.then(() => socket.onclose === fail && fail(undefined))

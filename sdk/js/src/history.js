@@ -128,7 +128,7 @@ export class History extends MessageList {
   async #load(limit) {
     const beginning = this.#beginning
     const id = this.#id
-    for (let wanted = limit; wanted > 0; ) {
+    for (let wanted = limit; wanted > 0;) {
       /** @type {Changes[]} */
       const meanwhile = []
       this.#meanwhile = meanwhile

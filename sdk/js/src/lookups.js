@@ -29,7 +29,7 @@ const RETENTION_SAMPLE = 50
  * @param {Connection} connection @param {string} user
  */
 async function* conversationPages(connection, user) {
-  for (let after; ; ) {
+  for (let after; ;) {
     /** @type {{ conversations: object[], more: boolean, next?: string }} */
     const page = await connection.request('conversations', {
       order: 'activity',
@@ -174,7 +174,7 @@ async function newestDelivered({ id, delivered_to }, readStored) {
 export async function initialMessages(connection, row, local, readStored, now) {
   let messages = row.last ? [row.last] : []
   if (keptTo(row)) {
-    for (row.from = row.last?.seq ?? 0; row.from > 1; ) {
+    for (row.from = row.last?.seq ?? 0; row.from > 1;) {
       const older = await fetchPage(connection, row.id, { before: row.from })
       messages = older.messages.concat(messages)
       row.from = older.from

@@ -52,7 +52,7 @@ export function encode(text) {
 /** Decodes UTF-8. An incomplete character becomes U+FFFD. @param {Uint8Array} bytes */
 export function decode(bytes) {
   let text = ''
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const first = bytes[at++]
     let more = first < 0xc0 ? 0 : first < 0xe0 ? 1 : first < 0xf0 ? 2 : 3
     let code = more ? first & (63 >> more) : first < 0x80 ? first : 0xfffd

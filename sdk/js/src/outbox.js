@@ -215,7 +215,7 @@ export class Outbox {
   async #find(connection, entry, conversations) {
     const conversation =
       entry.conversation || conversations.find((row) => isPair(row) && row.with === entry.to)?.id
-    for (let before; conversation; ) {
+    for (let before; conversation;) {
       /** @type {{ messages: Message[], more?: boolean }} */
       const page = await connection
         .request('history', { conversation, before, limit: 200 })

@@ -87,7 +87,7 @@ export class Purger {
   async #scan() {
     for (const { id, purge_ms = 0 } of [...this.parts.state.conversations.values()]) {
       if (this.#scanned.has(id) || purge_ms > Date.now() + this.parts.tokens.ahead_ms) continue
-      for (let before = Infinity; before; ) {
+      for (let before = Infinity; before;) {
         if (!this.#clock) return
         const messages = await this.parts.page(id, before, BLOCK)
         this.note(messages)

@@ -19,6 +19,7 @@ import { useOptionalRoost } from './react.js'
 
 /**
  * @typedef {import('./react-tags.js').ChatProps} ChatProps
+ * @typedef {{ failed: () => void, children?: import('react').ReactNode }} BoundaryProps
  * @typedef {Live<Map<Node, import('react').ReactPortal>>} Portals by their containers
  */
 
@@ -58,9 +59,8 @@ let count = 0
 
 /**
  * An error boundary. Any member can send data that makes a custom renderer throw, which would unmount the whole page.
- * @extends {Component<{ failed: () => void, children?: import('react').ReactNode }>}
  */
-class Boundary extends Component {
+class Boundary extends /** @type {typeof Component<BoundaryProps>} */ (Component) {
   /** @override */
   state = { hasFailed: false }
 

@@ -876,7 +876,7 @@ export class Roost {
   /** All pages of a list. @param {'reactions' | 'relations'} name @param {object} [fields] @returns {Promise<any[]>} */
   async #all(name, fields) {
     const all = []
-    for (let after; ; ) {
+    for (let after; ;) {
       const page = await this.request(name, { ...fields, after, limit: 500 })
       all.push(...page[name])
       if (!page.more) return all

@@ -265,7 +265,7 @@ export class Sync {
     this.parts.effort.renew()
     /** @type {Member[]} */
     const members = []
-    for (let after; ; ) {
+    for (let after; ;) {
       /** @type {{ members: Member[], more?: boolean, next?: string }} */
       const page = await this.#calls.make('members', { conversation: id, after, limit: 500 })
       members.push(...page.members)

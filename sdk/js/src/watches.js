@@ -16,7 +16,7 @@ const [MAX_WATCHES, RENEWED] = [5_000, 4_000]
  * @param {(batch: string[]) => Promise<unknown>} request
  */
 export async function inBatches(users, request) {
-  for (let from = 0, size = 100; from < users.length; )
+  for (let from = 0, size = 100; from < users.length;)
     try {
       await request(users.slice(from, from + size))
       from += size

@@ -10,7 +10,7 @@ import { buffer } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { Backend, verifyWebhook } from '../src/backend.js'
-import { Roost } from '../src/node.js'
+import { Roost } from '../src/index.js'
 import { Cluster, freePort, until } from './cluster.js'
 
 /** Nothing listens here. */

@@ -7,8 +7,7 @@ import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Calls } from '../src/calls.js'
 import { Connection } from '../src/connection.js'
-import { Roost } from '../src/node.js'
-import { NodeWebSocket } from '../src/node-websocket.js'
+import { Roost } from '../src/index.js'
 import { web } from '../src/platform.js'
 import { launch, PLAIN, serve } from './browser.js'
 import { ALL, Cluster, DEADLINE_MS, freePort, nightly, until, variants } from './cluster.js'
@@ -365,13 +364,7 @@ test(`${MANY} messages arrive in order, and are all there without a network`, as
   const context = await person(test)
   const page = await open(context, 'wes', { nodes: cluster.addresses })
   await online(page)
-  const sender = await Connection.open(
-    cluster.addresses[0],
-    /** @type {any} */ (NodeWebSocket),
-    web,
-    5_000,
-    () => {},
-  )
+  const sender = await Connection.open(cluster.addresses[0], WebSocket, web, 5_000, () => {})
   await sender.request('connect', {
     token: cluster.token('xena'),
     device: { id: 'sender', kind: 'app' },

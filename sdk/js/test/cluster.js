@@ -293,7 +293,7 @@ export class Cluster extends Processes {
  * @returns {Promise<NonNullable<T>>}
  */
 export async function until(what, condition, deadline_ms = DEADLINE_MS) {
-  for (const began = Date.now(); ; ) {
+  for (const began = Date.now(); ;) {
     const asked = Date.now()
     const met = await condition()
     if (met) return met

@@ -2,12 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { MemoryStore, Roost } from '../src/node.js'
-import { NodeWebSocket } from '../src/node-websocket.js'
+import { MemoryStore, Roost } from '../src/index.js'
 import { Pulse } from '../src/pulse.js'
 import { ALL, Cluster, until } from './cluster.js'
-
-const Base = NodeWebSocket
 
 /** @type {Cluster} */
 let cluster
@@ -266,7 +263,7 @@ test('after a token that no node takes, the next one is asked for', async () => 
 test('what was stored without an answer is not sent again, however late the client is back', async () => {
   const store = new MemoryStore()
   // Its socket loses each answer to a send, as a network that breaks at the wrong moment.
-  class Deaf extends Base {
+  class Deaf extends WebSocket {
     /** @override @param {string} text */
     send(text) {
       super.send(text)
@@ -286,7 +283,7 @@ test('what was stored without an answer is not sent again, however late the clie
 
   /** @type {string[]} */
   const said = []
-  class Spy extends Base {
+  class Spy extends WebSocket {
     /** @override @param {string} text */
     send(text) {
       said.push(text)

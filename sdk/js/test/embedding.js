@@ -8,7 +8,7 @@ import { after, afterEach } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import axe from 'axe-core'
 import { build } from 'esbuild'
-import { Roost } from '../src/node.js'
+import { Roost } from '../src/index.js'
 import { launch } from './browser.js'
 import { Cluster, DEADLINE_MS, freePort, until } from './cluster.js'
 

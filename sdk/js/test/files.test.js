@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { openAsBlob, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { MemoryStore, pictureFile, Roost } from '../src/node.js'
+import { MemoryStore, pictureFile, Roost } from '../src/index.js'
 import { Cluster, freePort, until } from './cluster.js'
 import { committed, MIB, sha256 } from './content.js'
 

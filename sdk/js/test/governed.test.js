@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { Backend } from '../src/backend.js'
-import { MemoryStore, Roost } from '../src/node.js'
+import { MemoryStore, Roost } from '../src/index.js'
 import { Cluster, until } from './cluster.js'
 import { online } from './scripted.js'
 

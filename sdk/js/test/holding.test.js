@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { after, test } from 'node:test'
-import { Roost } from '../src/node.js'
+import { Roost } from '../src/index.js'
 import { web } from '../src/platform.js'
 import { Cluster, eventually, until } from './cluster.js'
 import { Phone } from './phone.js'

@@ -42,7 +42,7 @@ test('a thread shows a reply that its first page lacks, however closely they arr
   assert.deepEqual(lost, [])
 })
 
-/** @type {Record<string, (roost: import('../src/node.js').Roost) => Promise<{ body?: string } | undefined>>} */
+/** @type {Record<string, (roost: import('../src/index.js').Roost) => Promise<{ body?: string } | undefined>>} */
 const reads = {
   'by itself': (roost) => roost.message('d-bob', 2),
   'by a jump': async (roost) => {

@@ -10,7 +10,7 @@ import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
-import { Roost } from '../src/node.js'
+import { Roost } from '../src/index.js'
 import { Cluster, kill, until, variants } from './cluster.js'
 
 const SDK = fileURLToPath(new URL('..', import.meta.url))

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MemoryStore } from '../src/node.js'
+import { MemoryStore } from '../src/index.js'
 import { until } from './cluster.js'
 import { bodies, item, message, online, ScriptedNode, withBob } from './scripted.js'
 

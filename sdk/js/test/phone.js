@@ -1,7 +1,6 @@
 // A device for tests on real nodes: its network can be cut or stalled, and it can be reloaded.
 
-import { Roost } from '../src/node.js'
-import { NodeWebSocket } from '../src/node-websocket.js'
+import { Roost } from '../src/index.js'
 import { until } from './cluster.js'
 import { FailingStore, pageOf } from './stores.js'
 
@@ -47,7 +46,7 @@ export class Phone {
   onrequest = () => {}
   /** Whether the queue's pushes are lost on their way. */
   dropsItems = false
-  /** @type {Set<NodeWebSocket>} */
+  /** @type {Set<WebSocket>} */
   #sockets = new Set()
   /** @type {(() => void)[]} */
   #held = []
@@ -56,21 +55,21 @@ export class Phone {
   constructor(options, host = NODE) {
     this.host = host
     const phone = this
-    /** @type {any} */
-    const WebSocket = class extends NodeWebSocket {
+    class Socket extends WebSocket {
       #since = Date.now()
 
-      /** @param {string} url @param {string} protocol */
+      /** @param {string | URL} url @param {string | string[]} [protocol] */
       constructor(url, protocol) {
         if (phone.network === 'down') throw new Error('no network')
         super(url, protocol)
         phone.#sockets.add(this)
-        /** @type {NodeWebSocket['onmessage']} */
-        let listener = null
-        const receive = (/** @type {{ data: string }} */ event) =>
-          (phone.dropsItems && event.data.startsWith('{"items"')) ||
-          (phone.network === 'up' ? listener?.(event) : phone.#held.push(() => listener?.(event)))
-        Object.defineProperty(this, 'onmessage', { get: () => receive, set: (given) => (listener = given) })
+        // A plain property, which only the listener below calls.
+        Object.defineProperty(this, 'onmessage', { value: null, writable: true })
+        this.addEventListener('message', (event) => {
+          if (phone.dropsItems && event.data.startsWith('{"items"')) return
+          if (phone.network === 'up') this.onmessage?.(event)
+          else phone.#held.push(() => this.onmessage?.(event))
+        })
       }
 
       /** @override @param {string} text */
@@ -79,7 +78,7 @@ export class Phone {
         super.send(text)
       }
     }
-    this.options = { ...options, store: this.store, WebSocket }
+    this.options = { ...options, store: this.store, WebSocket: Socket }
     this.roost = this.host.start(this.options)
   }
 

@@ -1,7 +1,7 @@
 // Takes the README's picture from a real cluster whose leader was killed: `npm run picture`.
 // It uses Debian's fonts-inter and fonts-noto-color-emoji.
 
-import { Roost } from '../src/node.js'
+import { Roost } from '../src/index.js'
 import { launch, serve } from './browser.js'
 import { Cluster, freePort, until } from './cluster.js'
 import { scenery } from './scenery.js'

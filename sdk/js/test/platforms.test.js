@@ -6,9 +6,8 @@ import { readFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { after, before, describe, test } from 'node:test'
 import { runInContext } from 'node:vm'
+import { Roost } from '../src/index.js'
 import * as mobile from '../src/mobile.js'
-import { Roost } from '../src/node.js'
-import { NodeWebSocket } from '../src/node-websocket.js'
 import { web } from '../src/platform.js'
 import { Cluster, DEADLINE_MS, eventually, freePort, until } from './cluster.js'
 import { committed, MIB, sha256 } from './content.js'
@@ -60,7 +59,7 @@ for (const platform of PLATFORMS)
     let users = 0
     const newUserPair = () => [`安-${platform}-${++users}`, `bob-${platform}-${users}`]
 
-    /** @param {Test} test @param {string} user @param {Partial<import('../src/wechat.js').Options> & { disk?: Disk, Socket?: typeof NodeWebSocket }} [options] */
+    /** @param {Test} test @param {string} user @param {Partial<import('../src/wechat.js').Options> & { disk?: Disk, Socket?: typeof WebSocket }} [options] */
     function start(test, user, { disk, Socket, ...options } = {}) {
       const runtime = new Runtime(platform, disk, Socket)
       test.after(() => runtime.kill())
@@ -73,7 +72,7 @@ for (const platform of PLATFORMS)
     test('it has no browser globals and adds none; a logout leaves nothing', async (test) => {
       const [ann, bob] = newUserPair()
       let kind = ''
-      class Socket extends NodeWebSocket {
+      class Socket extends WebSocket {
         /** @override @param {string} text */
         send(text) {
           kind ||= JSON.parse(text).connect.device.kind
@@ -260,7 +259,7 @@ for (const platform of PLATFORMS)
       await cluster.act(bob, 'send', { to: ann, body: 'call me' })
       /** @type {string[]} */
       const operations = []
-      class Socket extends NodeWebSocket {
+      class Socket extends WebSocket {
         /** @override @param {string} text */
         send(text) {
           operations.push(Object.keys(JSON.parse(text))[1])
@@ -334,8 +333,8 @@ for (const platform of PLATFORMS)
     test('a socket that opens after it was given up is closed', async (test) => {
       /** @type {(() => void)[]} */
       const late = []
-      class Socket extends NodeWebSocket {
-        /** @param {string} url @param {string} protocol */
+      class Socket extends WebSocket {
+        /** @param {string | URL} url @param {string | string[]} [protocol] */
         constructor(url, protocol) {
           super(url, protocol)
           if (!late.length)

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { after, test } from 'node:test'
-import { Roost } from '../src/node.js'
+import { Roost } from '../src/index.js'
 import { launch, PLAIN, serve } from './browser.js'
 import { Cluster, freePort, until } from './cluster.js'
 

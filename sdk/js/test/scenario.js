@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { Roost } from '../src/node.js'
+import { Roost } from '../src/index.js'
 import { eventually, until } from './cluster.js'
 import { Phone, pages } from './phone.js'
 import { host } from './platforms/runtime.js'

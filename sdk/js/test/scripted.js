@@ -1,6 +1,6 @@
 // A node that says what a test has it say: for what real ones say once in a year, or not yet.
 
-import { Roost } from '../src/node.js'
+import { Roost } from '../src/index.js'
 import { until } from './cluster.js'
 
 /** A token as far as a client looks at it. @param {string} user */
@@ -123,9 +123,9 @@ export const withBob = (messages, more = {}) => {
   }
 }
 
-/** @param {import('../src/node.js').Roost} roost */
+/** @param {import('../src/index.js').Roost} roost */
 export const online = (roost) => until('a connection', () => roost.status.value.state === 'online')
-/** @param {import('../src/node.js').Roost} roost */
+/** @param {import('../src/index.js').Roost} roost */
 export const bodies = (roost) => roost.history({ to: 'bob' }).value.map(({ body }) => body)
 
 /** A message of bob's as an item of the queue. @param {number} seq @param {string} body @param {object} [more] */

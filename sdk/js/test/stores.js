@@ -1,6 +1,6 @@
 // Stores for tests in Node: one that fails on demand, and the views that tabs have of a shared one.
 
-import { MemoryStore } from '../src/node.js'
+import { MemoryStore } from '../src/index.js'
 
 /** @typedef {import('../src/types.js').Store} Store */
 

@@ -60,7 +60,7 @@ export function assertSame(shown, expected) {
   assertEqual(plain(shown), plain(expected))
 }
 
-/** Loads all messages. Refused ones stay on the screen on purpose, and are left out here. @param {import('../src/node.js').Roost} roost @returns {Promise<View>} */
+/** Loads all messages. Refused ones stay on the screen on purpose, and are left out here. @param {import('../src/index.js').Roost} roost @returns {Promise<View>} */
 export async function onDevice(roost) {
   const histories = roost.conversations.value.map(({ id }) => roost.history({ conversation: id }))
   await Promise.allSettled(histories.map((history) => history.older(200)))

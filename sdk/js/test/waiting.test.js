@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MemoryStore } from '../src/node.js'
+import { MemoryStore } from '../src/index.js'
 import { until } from './cluster.js'
 import { bodies, item, message, online, ScriptedNode, withBob } from './scripted.js'
 
@@ -37,7 +37,7 @@ test('after a restore, no pending write affects a message that reuses its seq', 
   await roost.close()
 })
 
-/** Restores a backup from before the resume token `lost`, while a recall is pending. @param {ScriptedNode} node @param {import('../src/node.js').Roost} roost */
+/** Restores a backup from before the resume token `lost`, while a recall is pending. @param {ScriptedNode} node @param {import('../src/index.js').Roost} roost */
 async function assertRestoreIsDetected(node, roost) {
   await until('the message', () => roost.conversations.value[0]?.last?.body === 'after the backup')
   Object.assign(node.answers, withBob([message(10, 'another')], { tail: 10 }), {

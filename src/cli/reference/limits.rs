@@ -273,7 +273,6 @@ fn clients() -> String {
         ("Frame that the Rust client reads", bytes(protocol::MAX_FRAME_BYTES), "A longer one closes the connection"),
         ("Frame that the Python SDK reads", sdk_bytes("python/src/roost_im/connection.py", "MAX_FRAME_BYTES"), "A longer one closes the connection"),
         ("HTTP response that the Python SDK reads, except an export", sdk_bytes("python/src/roost_im/http.py", "MAX_RESPONSE_BYTES"), "`TooLarge`"),
-        ("Frame that the JavaScript SDK's own WebSocket client reads", sdk_bytes("js/src/node-websocket.js", "MAX_MESSAGE_BYTES"), "A longer one closes the connection"),
     ])
 }
 

@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 
 const [sdk, address, token, count, file] = process.argv.slice(2)
-/** @type {typeof import('../../../sdk/js/src/node.js')} */
+/** @type {typeof import('../../../sdk/js/src/index.js')} */
 const { MemoryStore, Roost } = await import(sdk)
 const options = { nodes: [address], token, device: 'javascript', store: new MemoryStore() }
 

@@ -7,16 +7,15 @@ import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setImmediate } from 'node:timers/promises'
+import { finishLogouts, Roost } from '../../../sdk/js/src/index.js'
 import { chunkFolder } from '../../../sdk/js/src/key-value-files.js'
 import { inMemory, mobile } from '../../../sdk/js/src/mobile.js'
-import { finishLogouts, Roost } from '../../../sdk/js/src/node.js'
-import { NodeWebSocket } from '../../../sdk/js/src/node-websocket.js'
 import { web } from '../../../sdk/js/src/platform.js'
 import { receive } from '../../../sdk/js/src/receive.js'
 import { FolderDisk } from '../../../sdk/js/test/platforms/folder-disk.js'
 import { Disk, Native } from '../../../sdk/js/test/platforms/native.js'
 
-/** @typedef {{ roost: Roost, native: Native, store?: string, lists: Map<string, import('../../../sdk/js/src/node.js').ListWindow> }} Client */
+/** @typedef {{ roost: Roost, native: Native, store?: string, lists: Map<string, import('../../../sdk/js/src/index.js').ListWindow> }} Client */
 
 const name = /** @type {'wechat' | 'react-native' | undefined} */ (process.argv[2])
 const Runtime = name && (await import('../../../sdk/js/test/platforms/runtime.js')).Runtime
@@ -59,10 +58,10 @@ function application({ nodes, user, device, token = askToken, store, cache_bytes
   const disk = () => (store ? new FolderDisk(store) : new Disk())
   const native =
     [...clients.values()].find(isRunning)?.native ??
-    (name && Runtime ? new Runtime(name, disk()) : new Native(disk(), NodeWebSocket))
+    (name && Runtime ? new Runtime(name, disk()) : new Native(disk(), WebSocket))
   if (Runtime && native instanceof Runtime)
     return { native, sdk: native.sdk, options: { ...native.modules, ...options } }
-  const platform = store && { ...nodePlatform(native, options), WebSocket: NodeWebSocket }
+  const platform = store && nodePlatform(native, options)
   return { native, sdk: { Roost, receive, finishLogouts }, options: { ...options, platform } }
 }
 

@@ -15,7 +15,7 @@ export async function withoutLocation(file) {
   /** @type {BlobPart[]} */
   const parts = []
   let copied = 0
-  for (let at = 2; at + 4 <= file.size; ) {
+  for (let at = 2; at + 4 <= file.size;) {
     const head = await read(at, 4)
     const marker = head.getUint16(0)
     if (marker === START_OF_SCAN || marker < 0xff00) break

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { after, describe, test } from 'node:test'
+import { MemoryStore, Roost } from '../../src/index.js'
 import { conversation as rowOf } from '../../src/items.js'
 import { KeyValueStore } from '../../src/key-value-store.js'
-import { MemoryStore, Roost } from '../../src/node.js'
 import { Cluster, until } from '../cluster.js'
 import { Disk } from '../platforms/native.js'
 import { ScriptedNode } from '../scripted.js'

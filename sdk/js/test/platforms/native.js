@@ -2,7 +2,6 @@
 
 import { request } from 'node:http'
 import { buffer } from 'node:stream/consumers'
-import { NodeWebSocket } from '../../src/node-websocket.js'
 
 /**
  * @typedef {{ url: string, method: string, headers: Record<string, string>, body?: Buffer }} Sent
@@ -71,7 +70,7 @@ export class Native {
   isAlive = true
   isInBackground = false
 
-  /** The sockets that are open or opening. @type {Set<NodeWebSocket>} */
+  /** The sockets that are open or opening. @type {Set<WebSocket>} */
   sockets = new Set()
   /**
    * Intercepts the application's HTTP requests.
@@ -86,7 +85,7 @@ export class Native {
   /** @type {Set<import('node:http').ClientRequest>} */
   #requests = new Set()
 
-  /** @param {Disk} disk @param {typeof NodeWebSocket} Socket */
+  /** @param {Disk} disk @param {typeof WebSocket} Socket */
   constructor(disk, Socket) {
     this.disk = disk
     this.files = disk.files
@@ -135,7 +134,7 @@ export class Native {
    * @param {number} [timeout] for its handshake, in milliseconds
    */
   connect(url, protocol, on, timeout) {
-    /** @type {NodeWebSocket | undefined} */
+    /** @type {WebSocket | undefined} */
     let open
     const begin = () => {
       const socket = new this.Socket(url, protocol)

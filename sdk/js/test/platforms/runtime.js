@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { createContext, Script } from 'node:vm'
 import { buildSync } from 'esbuild'
-import { NodeWebSocket } from '../../src/node-websocket.js'
 import { Disk, Native } from './native.js'
 import { reactNativeOn } from './react-native.js'
 import { wxOn } from './wx.js'
@@ -42,8 +41,8 @@ const SOURCES = {
 const scripts = new Map()
 
 export class Runtime extends Native {
-  /** @param {Name} name @param {Disk} [disk] @param {typeof NodeWebSocket} [Socket] */
-  constructor(name, disk = new Disk(), Socket = NodeWebSocket) {
+  /** @param {Name} name @param {Disk} [disk] @param {typeof WebSocket} [Socket] */
+  constructor(name, disk = new Disk(), Socket = WebSocket) {
     super(disk, Socket)
     const { globals, modules } =
       name === 'wechat' ? { globals: { wx: wxOn(this) }, modules: {} } : reactNativeOn(this)
