@@ -188,7 +188,7 @@ impl Transfers {
         let (tus, ()) = speed(&nodes, self.upload_by_tus()).await?;
         let (own, ()) =
             speed(&nodes, download(self.backend.http(Method::GET, &path), SIZE)).await?;
-        let from_nginx = reqwest::Client::builder()
+        let from_nginx = roost_outbound::builder()
             .no_proxy()
             .build()?
             .get(format!("http://127.0.0.1:{port}/file"));

@@ -45,8 +45,7 @@ pub(crate) struct Backend {
 impl Backend {
     /// Waits until the cluster uses its newest state machine version.
     pub(crate) async fn open(cluster: &Cluster) -> anyhow::Result<Self> {
-        let http =
-            reqwest::Client::builder().no_proxy().timeout(Duration::from_secs(60)).build()?;
+        let http = roost_outbound::builder().no_proxy().timeout(Duration::from_secs(60)).build()?;
         let key = SigningKey::new(ClusterKeys::open(&cluster.keys())?.token())?;
         let token = mint(&key, "admin", Rights::Admin)?;
         let backend = Self { http, key, token, ports: cluster.ports() };

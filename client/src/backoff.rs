@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 
 /// Delays that double from `min` to `max`. Jitter shortens each by up to half, so that clients do not all retry at once.
 #[derive(Debug, Clone, Copy)]

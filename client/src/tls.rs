@@ -38,6 +38,7 @@ fn config(
     versions: &[&'static SupportedProtocolVersion],
     alpn: &[u8],
 ) -> Result<ClientConfig, ClientError> {
+    #[expect(deprecated, reason = "no post-quantum key exchange: see docs/dependencies.md")]
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(versions)

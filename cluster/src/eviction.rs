@@ -145,7 +145,7 @@ impl PollState {
             && gauge.is_short()
             && Instant::now() < until
         {
-            return Ok(Some(why).filter(|_| enabled));
+            return Ok(enabled.then_some(why));
         }
         let started = Instant::now();
         let may_wait = !must_reclaim && !is_awaited;

@@ -97,7 +97,7 @@ pub(crate) fn job() -> Job {
 
 pub(crate) async fn run(group: &Group, latencies: &Arc<Latencies>) {
     let (mut sync_totals, mut warned) = ((0, 0.0), WarningState::default());
-    for round in 0.. {
+    for round in 0..usize::MAX {
         if round < FIRST_PROBES.0 { jobs::tick_after(FIRST_PROBES.1) } else { jobs::tick() }.await;
         let peers = peers(group);
         {

@@ -106,7 +106,9 @@ pub use roost_raft::{
 };
 pub use status::{ClusterStatus, NodeInfo, TimeStatus};
 pub use traces::TracedStep;
-pub use transport::{Link, LinkConnection, PEER_FILES, PeerServer, PeerTls, TlsError};
+pub use transport::{
+    Link, LinkConnection, PEER_FILES, PeerServer, PeerTls, TlsError, crypto_provider,
+};
 pub use wire::{
     CertificateRequest, ClaimTime, Gap, LiveContent, LiveEvent, MAX_NODES, NodeChange,
     NodeChangeError, NodeChanged, OnlineDevice, OnlineUser, ReadPoint, TextRequest, Traced,

@@ -176,9 +176,9 @@ async fn own_address(node: &str) -> anyhow::Result<IpAddr> {
 
 /// Fetches the CA certificate from an unauthenticated server, and checks it against the invitation.
 async fn authority(invitation: &Invitation) -> anyhow::Result<CertificateDer<'static>> {
-    let unverified_client = reqwest::Client::builder()
+    let unverified_client = roost_outbound::builder()
         .no_proxy()
-        .danger_accept_invalid_certs(true)
+        .tls_danger_accept_invalid_certs(true)
         .timeout(TIMEOUT)
         .build()?;
     let url = format!("https://{}{CA_CERTIFICATES_PATH}", invitation.address);

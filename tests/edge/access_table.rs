@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use reqwest::Client;
 use roost_protocol::RequestKind as Kind;
 use serde_json::{Value, json};
 
@@ -124,8 +123,7 @@ async fn every_route_admits_exactly_the_callers_of_its_row() {
         node.http("GET", "/v1/files", Some(&ended), None).await.0 == 401
     })
     .await;
-    let client =
-        Client::builder().tls_built_in_root_certs(false).timeout(DEADLINE).build().unwrap();
+    let client = roost_outbound::builder().timeout(DEADLINE).build().unwrap();
     let rows = ROUTES
         .iter()
         .flat_map(|&(level, scope, ids)| ids.split(' ').map(move |id| (id, level, scope)));

@@ -18,8 +18,14 @@ async fn call(node: &TestNode, method: &str, path: &str) -> (u16, Value) {
 /// The lines of an export.
 async fn export(node: &TestNode, user: &str) -> Vec<Value> {
     let url = format!("http://{}/v1/users/{user}/export", node.address());
-    let response =
-        reqwest::Client::new().get(url).bearer_auth(node.backend_token()).send().await.unwrap();
+    let response = roost_outbound::builder()
+        .build()
+        .unwrap()
+        .get(url)
+        .bearer_auth(node.backend_token())
+        .send()
+        .await
+        .unwrap();
     assert_eq!(response.status(), 200);
     let text = response.text().await.unwrap();
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()

@@ -32,9 +32,8 @@ async fn restart(node: TestNode, authority: &Authority) -> TestNode {
 
 /// Waits until a client that trusts only this authority accepts the node.
 async fn await_trusted(node: &TestNode, authority: &Authority) {
-    let browser = reqwest::Client::builder()
+    let browser = roost_outbound::builder()
         .no_proxy()
-        .tls_built_in_root_certs(false)
         .add_root_certificate(reqwest::Certificate::from_der(authority.root()).unwrap())
         .resolve(DOMAIN, node.address())
         .build()

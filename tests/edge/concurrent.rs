@@ -87,7 +87,7 @@ async fn a_new_secret_and_a_new_address_both_hold() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn of_changes_with_the_same_etag_one_succeeds_and_the_others_fail() {
     let cluster = Cluster::start(3).await;
-    let (http, admin) = (reqwest::Client::new(), cluster.node(0).admin());
+    let (http, admin) = (roost_outbound::builder().build().unwrap(), cluster.node(0).admin());
     let url = |index: usize, path: &str| format!("http://{}{path}", cluster.node(index).address());
     for (shown, set, field) in [
         ("/v1/policies", "/v1/policies", "user_rate"),

@@ -219,7 +219,7 @@ async fn a_new_feeds_cursor_works_at_every_node() {
     // Under load, nodes lag behind each other.
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let busy = async {
-        for batch in 0.. {
+        for batch in 0..u64::MAX {
             for number in 0..200 {
                 let message =
                     json!({ "to": "bob", "client_id": format!("{batch}-{number}"), "body": "x" });

@@ -278,7 +278,7 @@ async fn a_filter_connection_closed_on_reuse_lets_nothing_pass() {
     tokio::spawn(async move {
         // The first calls are answered together, so that the node has several idle connections.
         let together = Arc::new(tokio::sync::Barrier::new(3));
-        for count in 0.. {
+        for count in 0..u64::MAX {
             let ((mut stream, _), together) = (listener.accept().await.unwrap(), together.clone());
             tokio::spawn(async move {
                 while stream.read_u8().await.unwrap() != b'}' {}

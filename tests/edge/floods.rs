@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
-use reqwest::Client;
+use rand::{RngExt as _, SeedableRng as _};
 use roost_protocol::RequestKind as Kind;
 use roost_protocol::limits::{
     MAX_BODY_BYTES, MAX_DATA_BYTES, MAX_GREETING_BYTES, MAX_NAME_BYTES, MAX_PAGE, MAX_PROFILES,
@@ -233,8 +232,7 @@ async fn no_flood_of_a_route_refuses_a_quiet_user_or_passes_the_bounds() {
     /// The most entries that a request about a small upload writes.
     const UPLOAD_ENTRIES: u64 = 2;
     let mut world = World::new().await;
-    let client =
-        Client::builder().tls_built_in_root_certs(false).timeout(DEADLINE).build().unwrap();
+    let client = roost_outbound::builder().timeout(DEADLINE).build().unwrap();
     let api = world.node.http("GET", "/openapi.json", None, None).await.1;
     let mut routes = Vec::new();
     for (template, operations) in api["paths"].as_object().unwrap() {

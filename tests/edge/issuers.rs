@@ -150,7 +150,10 @@ async fn a_node_that_cannot_read_its_store_shows_only_its_status() {
     node.node.cluster().store().fail(&roost_storage::Fault::corrupt("a test"));
     assert_eq!(status(&node, "/v1/cluster", &admin).await, 200);
     assert_eq!(status(&node, "/v1/usage", &command_line).await, 200);
-    let usage = reqwest::Client::new().get(format!("http://{}/v1/usage", node.address()));
+    let usage = roost_outbound::builder()
+        .build()
+        .unwrap()
+        .get(format!("http://{}/v1/usage", node.address()));
     assert_eq!(usage.bearer_auth(admin).send().await.unwrap().status(), 500);
 }
 

@@ -201,7 +201,10 @@ async fn a_refusal_names_the_field_and_quotes_only_an_excerpt() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
-    let head = reqwest::Client::new().get(format!("http://{}/healthz", node.address()));
+    let head = roost_outbound::builder()
+        .build()
+        .unwrap()
+        .get(format!("http://{}/healthz", node.address()));
     let head = head.header("x-long", "x".repeat(MAX_HEAD_BYTES)).send().await.unwrap();
     assert_eq!(head.status(), 431);
     let (status, response) = node.http("GET", "/v1/policies", Some(&long), None).await;
@@ -227,7 +230,14 @@ async fn a_long_reason_of_the_filter_is_cut() {
 async fn an_export_is_streamed_despite_an_unknown_parameter() {
     let node = start().await;
     let url = format!("http://{}/v1/users/ann/export?format=jsonl", node.address());
-    let response = reqwest::Client::new().get(url).bearer_auth(node.admin()).send().await.unwrap();
+    let response = roost_outbound::builder()
+        .build()
+        .unwrap()
+        .get(url)
+        .bearer_auth(node.admin())
+        .send()
+        .await
+        .unwrap();
     assert_eq!(response.status(), 200);
     // Only a body that was collected first has a length.
     assert_eq!(response.content_length(), None);

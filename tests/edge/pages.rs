@@ -6,14 +6,15 @@ use reqwest::header::{
     ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderMap,
     IF_NONE_MATCH, ORIGIN,
 };
-use reqwest::{Client, Method, Response};
+use reqwest::{Method, Response};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_tungstenite::connect_async;
 
 async fn get(node: &TestNode, path: &str, headers: &[(&str, &str)]) -> Response {
-    let mut request = Client::new().get(format!("http://{}{path}", node.address()));
+    let mut request =
+        roost_outbound::builder().build().unwrap().get(format!("http://{}{path}", node.address()));
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
@@ -145,7 +146,9 @@ async fn a_phone_continues_as_the_same_person_where_it_can_reach_the_node() {
     let (user, token) = (&session["people"][1]["user"], session["people"][1]["token"].as_str());
 
     // Simulates a request from another machine, or through a proxy.
-    let phone = Client::new()
+    let phone = roost_outbound::builder()
+        .build()
+        .unwrap()
         .post(format!("http://{}/v1/links/phone", node.address()))
         .bearer_auth(token.unwrap())
         .header("x-forwarded-host", "chat.example")
@@ -184,7 +187,9 @@ async fn a_page_of_one_node_continues_at_the_next() {
         assert!(connect_async(there.handshake(&[("origin", origin)])).await.is_ok(), "{origin}");
     }
     for method in ["GET", "PATCH"] {
-        let asked = Client::new()
+        let asked = roost_outbound::builder()
+            .build()
+            .unwrap()
             .request(Method::OPTIONS, format!("http://{}/v1/conversations/g", there.address()))
             .header(ORIGIN, &own[0])
             .header("access-control-request-method", method)

@@ -5,8 +5,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
-use reqwest::{Body, Client, Method, RequestBuilder};
+use rand::{RngExt as _, SeedableRng as _};
+use reqwest::{Body, Method, RequestBuilder};
 use roost_config::auth::{Grant, LEEWAY_MS, Rights, SigningKey};
 use roost_config::keys::TokenKeys;
 use serde_json::{Value, json};
@@ -82,7 +82,12 @@ async fn assert_ends(client: JsonClient, what: &str) {
 
 fn request(node: &TestNode, method: Method, path: &str, token: &str) -> RequestBuilder {
     let url = format!("http://{}{path}", node.address());
-    Client::new().request(method, url).bearer_auth(token).timeout(DEADLINE)
+    roost_outbound::builder()
+        .build()
+        .unwrap()
+        .request(method, url)
+        .bearer_auth(token)
+        .timeout(DEADLINE)
 }
 
 /// What happens to the reader's node around a revocation.

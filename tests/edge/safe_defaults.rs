@@ -124,7 +124,11 @@ async fn metrics_through_a_proxy_need_an_administrator_and_a_filter_gets_all_kin
     wait_for_newest_version(&node).await;
     let url = format!("http://{}/metrics", node.address());
     for (token, status) in [(String::new(), 401), (node.token("eve"), 403), (node.admin(), 200)] {
-        let request = reqwest::Client::new().get(&url).header("x-forwarded-for", "192.0.2.7");
+        let request = roost_outbound::builder()
+            .build()
+            .unwrap()
+            .get(&url)
+            .header("x-forwarded-for", "192.0.2.7");
         assert_eq!(request.bearer_auth(token).send().await.unwrap().status(), status);
     }
     let all = json!(["profile", "conversation", "relation", "reaction"]);

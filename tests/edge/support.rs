@@ -255,7 +255,7 @@ impl TestNode {
         let url = format!("http://{}{path}", self.address());
         let verb = reqwest::Method::from_bytes(method.as_bytes()).unwrap();
         // Reading the system's certificates takes longer than the request.
-        let client = reqwest::Client::builder().tls_built_in_root_certs(false).build().unwrap();
+        let client = roost_outbound::builder().build().unwrap();
         let mut request = client.request(verb, url).timeout(DEADLINE);
         if let Some(token) = token {
             request = request.bearer_auth(token);
@@ -325,7 +325,7 @@ impl TestNode {
     pub(crate) fn endpoint(keys: &NodeKeys) -> quinn::Endpoint {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(keys.ca.clone()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(roost_cluster::crypto_provider());
         let mut tls = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .unwrap()

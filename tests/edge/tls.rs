@@ -14,8 +14,8 @@ use crate::support::{JsonClient, TestNode, bodies};
 /// An HTTPS client that trusts only the cluster's CA.
 fn https_client(node: &TestNode) -> reqwest::Client {
     let authority = reqwest::Certificate::from_der(&node.keys.ca).unwrap();
-    let client = reqwest::Client::builder().add_root_certificate(authority);
-    client.tls_built_in_root_certs(false).build().unwrap()
+    let client = roost_outbound::builder().add_root_certificate(authority);
+    client.build().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -24,18 +24,20 @@ async fn https_websockets_in_tls_and_plain_ones_share_a_port() {
     let https = https_client(&node);
     let url = format!("https://{}/readyz", node.address());
     assert_eq!(https.get(&url).send().await.unwrap().status(), 200);
-    assert!(reqwest::get(&url).await.is_err(), "its authority is the cluster's own");
+    assert!(
+        roost_outbound::builder().build().unwrap().get(&url).send().await.is_err(),
+        "its authority is the cluster's own"
+    );
     assert_eq!(node.http("GET", "/readyz", None, None).await.0, 200);
 
     let mut roots = RootCertStore::empty();
     roots.add(node.keys.ca.clone()).unwrap();
     // Android 5 to 9 have no later version.
-    let config =
-        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_protocol_versions(&[&rustls::version::TLS12])
-            .unwrap()
-            .with_root_certificates(roots)
-            .with_no_client_auth();
+    let config = ClientConfig::builder_with_provider(Arc::new(roost_cluster::crypto_provider()))
+        .with_protocol_versions(&[&rustls::version::TLS12])
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     let stream = TcpStream::connect(node.address()).await.unwrap();
     let url = format!("wss://{}{WEBSOCKET_PATH}", node.address());
     let connector = Some(Connector::Rustls(Arc::new(config)));
@@ -66,7 +68,7 @@ async fn the_server_name_selects_the_configured_certificate() {
     let node = TestNode::start_with(|edge| edge.tls = Some(files)).await;
 
     let authority = reqwest::Certificate::from_pem(own.cert.pem().as_bytes()).unwrap();
-    let client = reqwest::Client::builder()
+    let client = roost_outbound::builder()
         .add_root_certificate(authority)
         .resolve("chat.example", node.address())
         .build()

@@ -307,7 +307,13 @@ async fn the_handshake_checks_origin_and_subprotocol() {
     assert_eq!(status(&[("origin", "https://evil.example")]).await, 403);
     let (plain, answer) = node.http("GET", "/v1/ws", None, None).await;
     assert_eq!((plain, code(&answer)), (426, "bad_request"));
-    let plain = reqwest::get(format!("http://{}/v1/ws", node.address())).await.unwrap();
+    let plain = roost_outbound::builder()
+        .build()
+        .unwrap()
+        .get(format!("http://{}/v1/ws", node.address()))
+        .send()
+        .await
+        .unwrap();
     assert_eq!(plain.headers()["upgrade"], "websocket");
     node.node.shutdown().await;
 }

@@ -69,7 +69,7 @@ async fn call_once(node: &TestNode, created_s: u64, fields: &str) -> reqwest::St
     let body = format!(
         "<xml><FromUserName>o1</FromUserName><CreateTime>{created_s}</CreateTime>{fields}</xml>"
     );
-    let client = reqwest::Client::builder().tls_built_in_root_certs(false).timeout(DEADLINE);
+    let client = roost_outbound::builder().timeout(DEADLINE);
     client.build().unwrap().post(url).body(body).send().await.unwrap().status()
 }
 

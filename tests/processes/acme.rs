@@ -84,7 +84,7 @@ fn a_cluster_gets_a_certificate_and_all_nodes_show_it() {
     );
 
     let insecure_client =
-        reqwest::Client::builder().danger_accept_invalid_certs(true).build().unwrap();
+        roost_outbound::builder().tls_danger_accept_invalid_certs(true).build().unwrap();
     let root = eventually("the authority's root", || {
         let url = format!("https://localhost:{management}/roots/0");
         cluster.run(async { insecure_client.get(url).send().await.ok()?.bytes().await.ok() })
@@ -92,8 +92,7 @@ fn a_cluster_gets_a_certificate_and_all_nodes_show_it() {
     let root = reqwest::Certificate::from_pem(&root).unwrap();
     for node in 0..3 {
         let address = cluster.address(node);
-        let browser = reqwest::Client::builder()
-            .tls_built_in_root_certs(false)
+        let browser = roost_outbound::builder()
             .add_root_certificate(root.clone())
             .resolve(DOMAIN, address)
             .build()

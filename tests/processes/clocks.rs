@@ -64,8 +64,10 @@ fn lifetimes_and_tokens_end_by_the_clusters_time() {
             cluster.admin_request(SKEWED_NODE, "POST", &messages, &message);
         }
         let text_at = |node, path: &str| {
-            let request =
-                reqwest::Client::new().get(format!("http://{}{path}", cluster.address(node)));
+            let request = roost_outbound::builder()
+                .build()
+                .unwrap()
+                .get(format!("http://{}{path}", cluster.address(node)));
             cluster.run(async { request.bearer_auth(&token).send().await?.text().await }).unwrap()
         };
         eventually("the brief one has ended", || {

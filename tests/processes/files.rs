@@ -35,11 +35,7 @@ pub(crate) fn request(
     method: Method,
     path: &str,
 ) -> RequestBuilder {
-    let client = reqwest::Client::builder()
-        .tls_built_in_root_certs(false)
-        .timeout(DEADLINE)
-        .build()
-        .unwrap();
+    let client = roost_outbound::builder().timeout(DEADLINE).build().unwrap();
     let request = client.request(method, format!("http://{}{path}", cluster.address(node)));
     request.bearer_auth(cluster.token(&["--admin"])).header("tus-resumable", "1.0.0")
 }

@@ -66,7 +66,7 @@ impl Cluster {
             folder: TempDir::new().unwrap(),
             settings: settings.iter().map(|&word| word.to_owned()).collect(),
             admin: String::new(),
-            http: reqwest::Client::builder().timeout(DEADLINE / 2).build().unwrap(),
+            http: roost_outbound::builder().timeout(DEADLINE / 2).build().unwrap(),
             runtime: Runtime::new().unwrap(),
             has_long_timeouts: true,
         }

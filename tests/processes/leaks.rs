@@ -22,7 +22,7 @@ fn run(cluster: &Cluster, node: usize, command: &str) -> String {
 
 fn call(cluster: &Cluster, token: &str, request: &str, body: &Value) -> (u16, Value) {
     let (method, path) = request.split_once(' ').unwrap();
-    let client = reqwest::Client::builder().tls_built_in_root_certs(false).build().unwrap();
+    let client = roost_outbound::builder().build().unwrap();
     let request =
         client.request(method.parse().unwrap(), format!("http://{}{path}", cluster.address(0)));
     cluster.run(async {

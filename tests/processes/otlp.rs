@@ -99,7 +99,9 @@ fn a_send_is_one_trace_across_all_nodes() {
     // Two backend traces, of which only the second is sampled.
     let follower = cluster.address((cluster.leader() + 1) % 3);
     for (trace, flags) in [("22", "00"), ("11", "01")] {
-        let call = reqwest::Client::new()
+        let call = roost_outbound::builder()
+            .build()
+            .unwrap()
             .post(format!("http://{follower}/v1/users/alice/requests"))
             .bearer_auth(cluster.token(&["shop", "--backend"]))
             .header("traceparent", format!("00-{}-{}-{flags}", trace.repeat(16), "33".repeat(8)))

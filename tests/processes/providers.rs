@@ -57,7 +57,14 @@ impl Provider {
 fn admin_request(cluster: &Cluster, token: &str) -> (u16, Value) {
     cluster.run(async {
         let url = format!("http://{}/v1/cluster", cluster.address(0));
-        let response = reqwest::Client::new().get(url).bearer_auth(token).send().await.unwrap();
+        let response = roost_outbound::builder()
+            .build()
+            .unwrap()
+            .get(url)
+            .bearer_auth(token)
+            .send()
+            .await
+            .unwrap();
         (response.status().as_u16(), response.json::<Value>().await.unwrap()["error"].take())
     })
 }

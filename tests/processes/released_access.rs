@@ -29,7 +29,11 @@ pub(crate) fn assert_access_holds(cluster: &Cluster, stored: &Path) {
     for (outcome, status) in [("valid", 200), ("revoked", 401)] {
         for token in recorded[outcome].as_array().unwrap() {
             let url = format!("http://{}/v1/file-usage", cluster.address(0));
-            let request = reqwest::Client::new().get(url).bearer_auth(renewed(cluster, token));
+            let request = roost_outbound::builder()
+                .build()
+                .unwrap()
+                .get(url)
+                .bearer_auth(renewed(cluster, token));
             let response = cluster.run(async { request.send().await }).unwrap();
             assert_eq!(response.status(), status, "{token}");
         }

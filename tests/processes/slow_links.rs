@@ -176,7 +176,11 @@ fn mismatched_settings_are_reported_and_a_first_node_that_avoids_leading_hands_o
     let warning = "nodes disagree on the expected latency (300ms here, 70ms on node";
     assert!(status.contains(warning), "{status}");
     let url = format!("http://{}/metrics", cluster.address(1));
-    let metrics = cluster.run(async { reqwest::get(url).await?.text().await }).unwrap();
+    let metrics = cluster
+        .run(async {
+            roost_outbound::builder().build().unwrap().get(url).send().await?.text().await
+        })
+        .unwrap();
     for sample in [
         "roost_peer_round_trip_seconds{peer=\"1\"} 0.",
         "roost_sync_time_seconds 0.",

@@ -145,7 +145,7 @@ impl Backend {
         Self {
             nodes: (0..cluster.len()).map(|node| cluster.address(node)).collect(),
             token: cluster.token(&["shop", "--backend"]),
-            http: reqwest::Client::builder().timeout(DEADLINE / 3).build().unwrap(),
+            http: roost_outbound::builder().timeout(DEADLINE / 3).build().unwrap(),
             runtime: Runtime::new().unwrap(),
         }
     }

@@ -9,10 +9,13 @@ import json
 import sys
 from collections import defaultdict
 
+# One lock file has only one version of these, and a release may need another.
+EXCLUSIVE = ("openraft", "fjall", "lsm-tree", "mimalloc")
+
 features_by_dependency: defaultdict[tuple[str, str, str], set[str]] = defaultdict(set)
 for package in json.load(sys.stdin)["packages"]:
     for it in package["dependencies"]:
-        if it["source"] and not it["name"].startswith("openraft"):
+        if it["source"] and not it["name"].startswith(EXCLUSIVE):
             table = "build-dependencies" if it["kind"] == "build" else "dependencies"
             target = f"target.'{it['target']}'." if it["target"] else ""
             features = it["features"] + ["default"] * it["uses_default_features"]

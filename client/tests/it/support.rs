@@ -191,6 +191,7 @@ impl Node {
 fn quic_endpoint() -> (quinn::Endpoint, Arc<[u8]>) {
     let signed = rcgen::generate_simple_self_signed(vec!["roost".to_owned()]).unwrap();
     let key = rustls::pki_types::PrivateKeyDer::try_from(signed.signing_key.serialize_der());
+    #[expect(deprecated, reason = "as in the client")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut tls = rustls::ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])

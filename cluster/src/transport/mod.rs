@@ -34,7 +34,7 @@ pub use link::{Link, LinkConnection, PeerServer};
 pub(crate) use removal::removal_reason;
 pub use tcp::PEER_FILES;
 pub(crate) use tcp::TcpLink;
-pub use tls::{PeerTls, TlsError};
+pub use tls::{PeerTls, TlsError, crypto_provider};
 
 /// Binds the peer port.
 pub(crate) fn bind(listen: SocketAddr, tls: &PeerTls, timing: Timing) -> Result<TcpLink, TlsError> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use roost_raft::NodeId;
 use rustls::RootCertStore;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::time_provider::TimeProvider;
@@ -15,6 +16,12 @@ pub(super) const ANY_NODE: NodeId = 0;
 
 /// The peer protocol and its version.
 const ALPN: &[u8] = b"roost-peer/2";
+
+/// The cryptography of all TLS that a node or a tool speaks.
+#[expect(deprecated, reason = "no post-quantum key exchange: see docs/dependencies.md")]
+pub fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
 
 /// Why the peer transport could not be set up.
 #[derive(Debug, thiserror::Error)]
@@ -75,7 +82,7 @@ impl PeerTls {
     }
 
     pub(crate) fn server_config(&self) -> Result<rustls::ServerConfig, TlsError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let verifier =
             WebPkiClientVerifier::builder_with_provider(self.roots.clone(), provider.clone())
                 .build()
@@ -93,7 +100,7 @@ impl PeerTls {
     }
 
     pub(crate) fn client_config(&self) -> Result<rustls::ClientConfig, TlsError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let mut config = rustls::ClientConfig::builder_with_details(provider, self.time.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(setup)?

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use parking_lot::Mutex;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use reqwest::Method;
 use roost_client::protocol::Token;
@@ -109,7 +109,7 @@ impl Cluster {
             replacing: tokio::sync::Mutex::default(),
             errors: Mutex::default(),
             backup: Mutex::default(),
-            http: reqwest::Client::builder().timeout(Duration::from_secs(5)).build()?,
+            http: roost_outbound::builder().timeout(Duration::from_secs(5)).build()?,
             admin: String::new(),
             folder,
         };

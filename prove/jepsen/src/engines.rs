@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::engine::fjall::testing::BlobEngine;
 use roost_storage::engine::{self, ChangeRef, Engine, EngineKind};

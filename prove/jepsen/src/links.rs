@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use parking_lot::{Condvar, Mutex};
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use self::device::Device;
 use crate::network;

@@ -15,7 +15,7 @@ use std::thread;
 use anyhow::{Context as _, bail};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use roost_storage::command::{Actor, Attempt, Batch, Command};
 use roost_storage::conversations::ConversationKind;
 use roost_storage::devices::DeviceKind;

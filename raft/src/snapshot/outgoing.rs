@@ -83,7 +83,7 @@ impl Transfer {
             let chunk = read?;
             (progress.sent, progress.used) = (offset + chunk.len() as u64, Instant::now());
             progress.total = if chunk.is_empty() { offset } else { snapshot.estimated_len() };
-            *slot = Some(snapshot).filter(|_| !progress.is_finished);
+            *slot = (!progress.is_finished).then_some(snapshot);
             Ok::<_, io::Error>(chunk.into())
         })
         .await

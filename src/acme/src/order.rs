@@ -16,8 +16,8 @@ use instant_acme::{
 };
 use parking_lot::Mutex;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use roost_cluster::crypto_provider;
 use roost_outbound::{Client, Profile, Reach};
-use rustls::crypto::ring;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::sign::CertifiedKey;
@@ -326,7 +326,7 @@ impl<'a> Attempt<'a> {
         if !validity.covers(&options.acme_domains) {
             return Err("it lacks some of the names".into());
         }
-        CertifiedKey::from_der(issued.chain()?, issued.key()?, &ring::default_provider())?;
+        CertifiedKey::from_der(issued.chain()?, issued.key()?, &crypto_provider())?;
         Ok(issued)
     }
 }

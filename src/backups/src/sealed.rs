@@ -12,8 +12,8 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use aead_stream::{NewStream as _, StreamBE32, StreamPrimitive as _};
 use anyhow::Context as _;
-use chacha20poly1305::aead::stream::{NewStream as _, StreamBE32, StreamPrimitive as _};
 use chacha20poly1305::{KeyInit as _, XChaCha20Poly1305};
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
@@ -119,8 +119,8 @@ impl Key {
         HEXLOWER.encode(&digest[..8])
     }
 
-    fn stream(&self, nonce: &[u8]) -> StreamBE32<XChaCha20Poly1305> {
-        StreamBE32::from_aead(XChaCha20Poly1305::new(self.0.as_slice().into()), nonce.into())
+    fn stream(&self, nonce: &[u8; NONCE_BYTES]) -> StreamBE32<XChaCha20Poly1305> {
+        StreamBE32::from_aead(XChaCha20Poly1305::new((&*self.0).into()), nonce.into())
     }
 }
 
@@ -252,7 +252,7 @@ impl Decryptor {
         let body = file.len()?.checked_sub(HEADER_BYTES as u64).ok_or_else(truncated)?;
         let mut header = [0; HEADER_BYTES];
         file.read_exact_at(&mut header, 0)?;
-        let (version, nonce) = (header[MAGIC.len()], &header[MAGIC.len() + 1..]);
+        let (version, nonce) = (header[MAGIC.len()], header.last_chunk().ok_or_else(truncated)?);
         if version != VERSION {
             let why = format!(
                 "it uses encryption format version {version}, but this build supports version {VERSION}"

@@ -243,13 +243,14 @@ impl Verifier {
         let exact = exact.strip_suffix(b"\r").unwrap_or(exact);
         let text = config::decode(&bytes);
         let typed = text.as_ref().map_or(exact, |text| text.trim().as_bytes());
+        let too_short = || KeyError::ShortSecret(path.display().to_string());
         if typed.len() < MIN_SECRET_BYTES {
-            return Err(KeyError::ShortSecret(path.display().to_string()));
+            return Err(too_short());
         }
         let mut accept = |secret| {
             self.push(
                 vec![stem(path)],
-                DecodingKey::from_secret(secret),
+                DecodingKey::from_secret(secret).map_err(|_| too_short())?,
                 Algorithm::HS256,
                 Holder::Application,
             )

@@ -1,7 +1,6 @@
 //! A node's verdict while Raft does not run, and the one that it leaves behind when it exits on a fault.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::Path;
 
 use futures_util::FutureExt as _;
@@ -31,7 +30,7 @@ pub enum Phase {
 
 impl Phase {
     /// Answers on the client port until the future is dropped.
-    pub fn answer<'a>(self, config: &'a NodeConfig, keys: &NodeKeys) -> BoxFuture<'a, Infallible> {
+    pub fn answer<'a>(self, config: &'a NodeConfig, keys: &NodeKeys) -> BoxFuture<'a, !> {
         let certificate = Certificate::from(keys);
         Box::pin(async move {
             let judge = |is_local| self.verdict(config, is_local).boxed();

@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::reach::{Reach, Resolver, host, is_public};
 use crate::retry::retry_after;
+use crate::trust::{builder, public_roots};
 
 /// A host's connections are replaced after this many requests in a row without a response.
 const MAX_STALLS: u32 = 3;
@@ -36,17 +37,9 @@ const ROUTE_TTL: Duration = Duration::from_secs(10);
 /// Maximum hosts that a client remembers.
 const MAX_HOSTS: usize = 1_024;
 
-/// The container image has no root certificates, so it needs the bundled ones.
-static LACKS_SYSTEM_ROOTS: LazyLock<bool> =
-    LazyLock::new(|| rustls_native_certs::load_native_certs().certs.is_empty());
 /// Only builds requests.
-static BUILDER: LazyLock<reqwest::Client> = LazyLock::new(|| {
-    ClientBuilder::new()
-        .no_proxy()
-        .tls_built_in_root_certs(false)
-        .build()
-        .expect("it reads nothing")
-});
+static BUILDER: LazyLock<reqwest::Client> =
+    LazyLock::new(|| builder().no_proxy().build().expect("it reads nothing"));
 
 /// Begins a request for [`Client::send`].
 pub fn get(url: impl IntoUrl) -> RequestBuilder {
@@ -210,13 +203,12 @@ impl Client {
         if let Some(pool) = newest.clone().filter(|_| kind != Pool::Replaced) {
             return Ok(pool);
         }
-        let http = ClientBuilder::new()
-            .tls_built_in_webpki_certs(*LACKS_SYSTEM_ROOTS)
+        let http = builder()
+            .tls_certs_merge(public_roots())
+            .tls_certs_merge(network.authorities.iter().cloned())
             .redirect(redirect::Policy::none())
             .connect_timeout(profile.stall.min(Duration::from_secs(10)))
             .user_agent(concat!("roost/", env!("CARGO_PKG_VERSION")));
-        let http =
-            network.authorities.iter().cloned().fold(http, ClientBuilder::add_root_certificate);
         let http = (profile.adapt)(if profile.has_system_proxy { http } else { http.no_proxy() });
         let http = if kind == Pool::Empty { http.pool_max_idle_per_host(0) } else { http };
         let proxy = network.proxy.clone().filter(|_| is_proxied);

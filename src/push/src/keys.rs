@@ -5,7 +5,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use p256::SecretKey;
-use p256::elliptic_curve::sec1::ToEncodedPoint as _;
+use p256::elliptic_curve::sec1::ToSec1Point as _;
 use p256::pkcs8::DecodePrivateKey as _;
 use ring::rand::SystemRandom;
 use ring::signature::{
@@ -59,7 +59,7 @@ impl EcKey {
 
     fn public(&self) -> Option<Vec<u8>> {
         let key = SecretKey::from_slice(&decode(&self.0)?).ok()?;
-        Some(key.public_key().to_encoded_point(false).as_bytes().to_vec())
+        Some(key.public_key().to_sec1_point(false).as_bytes().to_vec())
     }
 
     /// The uncompressed public key, in base64url.

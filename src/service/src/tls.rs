@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use parking_lot::RwLock;
+use roost_cluster::crypto_provider;
 use roost_cluster::host;
 use roost_cluster::jobs::{self, Job, Jobs};
 use roost_config::keys::CLUSTER_NAME;
@@ -71,7 +72,7 @@ impl ConfiguredCertificate {
         key: PrivateKeyDer<'static>,
     ) -> Result<Self, String> {
         let validity = Validity::of(&chain)?;
-        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        let key = CertifiedKey::from_der(chain, key, &crypto_provider());
         Ok(Self { key: Arc::new(key.map_err(|why| why.to_string())?), validity })
     }
 }
@@ -135,7 +136,7 @@ impl Certificates {
         &self,
         Certificate { chain, key }: Certificate,
     ) -> Result<(), String> {
-        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        let key = CertifiedKey::from_der(chain, key, &crypto_provider());
         *self.internal.write() = Arc::new(key.map_err(|why| why.to_string())?);
         Ok(())
     }
@@ -145,7 +146,7 @@ impl Certificates {
         &self,
         challenges: impl Iterator<Item = (String, CertificateDer<'static>, PrivateKeyDer<'static>)>,
     ) {
-        let provider = ring::default_provider();
+        let provider = crypto_provider();
         let certified = challenges.filter_map(|(name, certificate, key)| {
             // It has a critical extension that a check of certificates does not know.
             let key = provider.key_provider.load_private_key(key).ok()?;
@@ -186,7 +187,7 @@ pub fn acceptor(
     certificate: Certificate,
     files: Option<TlsFiles>,
 ) -> Result<(TlsAcceptor, Arc<Certificates>), String> {
-    let provider = ring::default_provider();
+    let provider = crypto_provider();
     let internal = CertifiedKey::from_der(certificate.chain, certificate.key, &provider)
         .map_err(|why| why.to_string())?;
     let configured = files.map(|files| read(&files)).transpose()?;
@@ -286,12 +287,11 @@ mod tests {
     fn connector(certificate: &CertificateDer<'static>) -> tokio_rustls::TlsConnector {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(certificate.clone()).unwrap();
-        let config =
-            rustls::ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-                .with_safe_default_protocol_versions()
-                .unwrap()
-                .with_root_certificates(roots)
-                .with_no_client_auth();
+        let config = rustls::ClientConfig::builder_with_provider(Arc::new(crypto_provider()))
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         Arc::new(config).into()
     }
 

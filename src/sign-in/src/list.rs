@@ -64,7 +64,7 @@ fn rows(text: &str, separator: u8) -> impl Iterator<Item = StringRecord> {
 
 /// The separator, and the index and cells of the row of headings: the first with a column of IDs, or else the widest.
 fn find_headings(text: &str, id_column: Option<&str>) -> Option<(u8, usize, Headings)> {
-    let candidates = [b',', b';', b'\t'].into_iter().flat_map(|separator| {
+    let candidates = b",;\t".iter().copied().flat_map(|separator| {
         rows(text, separator).take(MAX_TITLE_ROWS).enumerate().map(move |(index, row)| {
             let cells = row.iter().take(MAX_COLUMNS).map(|cell| cell.trim_matches('"').to_owned());
             (separator, index, Headings::new(cells.collect()))

@@ -242,8 +242,8 @@ fn bracketed(text: &str) -> Option<(&str, &str)> {
             && scheme.chars().all(|it| it.is_ascii_alphanumeric() || "+.-".contains(it))
     });
     let is_reference = target.len() > 1 && (has_scheme || target.starts_with(['@', '#', '!']));
-    Some((inside, rest.strip_prefix('>')?))
-        .filter(|_| is_reference && !target.contains(char::is_whitespace))
+    let rest = rest.strip_prefix('>')?;
+    (is_reference && !target.contains(char::is_whitespace)).then_some((inside, rest))
 }
 
 fn unescaped(text: &str) -> String {

@@ -2,10 +2,11 @@
 
 use std::sync::{Arc, OnceLock};
 
+use roost_cluster::crypto_provider;
 use roost_config::keys::CLUSTER_NAME;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
@@ -23,7 +24,7 @@ pub struct Access {
 impl Access {
     /// A TLS configuration that trusts the cluster's nodes at any address, and the system's CAs.
     pub(crate) fn tls(&self) -> anyhow::Result<ClientConfig> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let mut roots = RootCertStore::empty();
         for authority in &self.authorities {
             roots.add(authority.clone())?;

@@ -137,9 +137,9 @@ pub struct Api {
 impl Api {
     /// Creates a client for these `host:port` addresses, each with an optional `https://` or `http://` prefix.
     pub fn new(addresses: &[String], access: &Access) -> anyhow::Result<Self> {
-        let http = reqwest::Client::builder()
+        let http = roost_outbound::builder()
             .no_proxy()
-            .use_preconfigured_tls(access.tls()?)
+            .tls_backend_preconfigured(access.tls()?)
             .connect_timeout(Duration::from_secs(2))
             .tcp_nodelay(true)
             .pool_idle_timeout(Duration::from_secs(30))

@@ -6,7 +6,7 @@ use aes::Aes256;
 use base64::Engine as _;
 use base64::engine::general_purpose::{GeneralPurpose, PAD, STANDARD};
 use cbc::cipher::block_padding::NoPadding;
-use cbc::cipher::{BlockDecryptMut as _, KeyIvInit as _};
+use cbc::cipher::{BlockModeDecrypt as _, KeyIvInit as _};
 use data_encoding::HEXLOWER;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use roost_api::wechat::WeChatQuery;
@@ -109,13 +109,14 @@ fn decrypt_fields(
     key: &[u8; 32],
     ciphertext: &str,
 ) -> Result<Fields, ErrorBody> {
-    let plain = decrypt(key, ciphertext)
-        .ok_or_else(|| malformed("it does not decrypt: check the EncodingAESKey"))?;
+    let wrong_key = || malformed("it does not decrypt: check the EncodingAESKey");
+    let plain = decrypt(key, ciphertext).ok_or_else(wrong_key)?;
     // 16 random bytes, the message's length, the message, the AppID.
     let parts = plain.get(16..).and_then(<[u8]>::split_first_chunk).and_then(|(length, rest)| {
         rest.split_at_checked(usize::try_from(u32::from_be_bytes(*length)).ok()?)
     });
-    let (message, app_id) = parts.ok_or_else(|| malformed("its length is wrong"))?;
+    // One wrong key in 256 gives a valid padding.
+    let (message, app_id) = parts.ok_or_else(wrong_key)?;
     // A text that was cut inside a character is still a message.
     match Fields::parse(String::from_utf8_lossy(message).as_bytes()).map_err(malformed)? {
         fields if app_id == account.app_id.as_bytes() => Ok(fields),
@@ -127,7 +128,7 @@ fn decrypt_fields(
 fn decrypt(key: &[u8; 32], ciphertext: &str) -> Option<Vec<u8>> {
     let mut bytes = STANDARD.decode(ciphertext.trim()).ok()?;
     let cipher = cbc::Decryptor::<Aes256>::new_from_slices(key, &key[..16]).ok()?;
-    cipher.decrypt_padded_mut::<NoPadding>(&mut bytes).ok()?;
+    cipher.decrypt_padded::<NoPadding>(&mut bytes).ok()?;
     let pad = *bytes.last().filter(|pad| (1..=PADDED_TO).contains(&usize::from(**pad)))?;
     let padding = bytes.split_off(bytes.len().checked_sub(pad.into())?);
     padding.iter().all(|byte| *byte == pad).then_some(bytes)
@@ -176,5 +177,14 @@ mod tests {
                 && key(&"z".repeat(42)).is_none()
                 && key(&"z".repeat(44)).is_none()
         );
+    }
+
+    #[test]
+    fn each_wrong_key_is_named_as_the_cause() {
+        for number in 0..2_000 {
+            let wrong = key(&format!("{number:z>42}A")).unwrap();
+            let why = decrypt_fields(&account(), &wrong, CIPHERTEXT).unwrap_err();
+            assert!(why.message.contains("EncodingAESKey"), "{number}: {}", why.message);
+        }
     }
 }

@@ -77,7 +77,7 @@ fn from_xml(text: &str) -> Result<Map<String, Value>, &'static str> {
                 return Err("its elements are nested too deeply");
             }
             Event::Start(start) => {
-                let name = String::from_utf8_lossy(start.name().as_ref()).into_owned();
+                let name = start.name().as_ref().to_owned();
                 open.push(OpenElement { name, ..OpenElement::default() });
                 continue;
             }
@@ -87,14 +87,12 @@ fn from_xml(text: &str) -> Result<Map<String, Value>, &'static str> {
                 add(&mut open.last_mut().unwrap_or(&mut document).children, name, value);
                 continue;
             }
-            Event::Text(text) => text.decode().map_err(|_| MALFORMED)?.into_owned(),
-            Event::CData(text) => text.decode().map_err(|_| MALFORMED)?.into_owned(),
+            Event::Text(text) => text.into_inner().into_owned(),
+            Event::CData(text) => text.into_inner().into_owned(),
             Event::GeneralRef(reference) => {
                 match reference.resolve_char_ref().map_err(|_| MALFORMED)? {
                     Some(character) => character.into(),
-                    None => resolve_xml_entity(&String::from_utf8_lossy(&reference))
-                        .ok_or(MALFORMED)?
-                        .to_owned(),
+                    None => resolve_xml_entity(&reference).ok_or(MALFORMED)?.to_owned(),
                 }
             }
             Event::Eof => break,

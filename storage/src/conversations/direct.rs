@@ -26,7 +26,7 @@ pub(crate) struct DirectIds(Cache<[UserId; 2], ConversationId, UnitWeighter, aha
 impl Default for DirectIds {
     fn default() -> Self {
         let (hasher, lifecycle) = Default::default();
-        Self(Cache::with(CACHED_PAIRS, CACHED_PAIRS as u64, UnitWeighter, hasher, lifecycle))
+        Self(Cache::with(CACHED_PAIRS as u64, UnitWeighter, hasher, lifecycle))
     }
 }
 

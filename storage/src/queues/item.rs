@@ -2,8 +2,6 @@
 //!
 //! A queue stores references to events. A *span* is one or more consecutive references.
 
-use std::convert::Infallible;
-
 use serde::{Deserialize, Serialize};
 
 use crate::conversations::ConversationChange;
@@ -269,7 +267,7 @@ impl<C, U> SpanContent<C, U> {
         named: impl FnOnce(C) -> D,
         mut other: impl FnMut(U) -> V,
     ) -> SpanContent<D, V> {
-        let mapped = self.try_map(|id| Ok::<_, Infallible>(named(id)), |id| Ok(other(id)));
+        let mapped = self.try_map(|id| Ok::<_, !>(named(id)), |id| Ok(other(id)));
         mapped.unwrap_or_else(|never| match never {})
     }
 }

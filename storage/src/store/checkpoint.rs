@@ -251,19 +251,18 @@ impl Packer<'_, '_> {
         }
         let merge_bytes = self.merge_bytes.min(QUEUE_SEGMENT_MERGE_BYTES);
         let stored = self.mergeable_segment(&keys::queue(id, 0), entry.first, merge_bytes)?;
-        let run: Vec<SpanRef<'_>>;
         let merged: Vec<Span>;
-        match stored {
-            None => run = generation.span_refs(entry).collect(),
+        let run: Vec<SpanRef<'_>> = match stored {
+            None => generation.span_refs(entry).collect(),
             Some((first, bytes)) => {
                 let mut all = runs::decode(first, &bytes)?;
                 let mut new = Vec::new();
                 generation.spans_of(entry, entry.first, entry.record.tail, &mut new);
                 runs::extend(&mut all, new);
                 merged = all;
-                run = merged.iter().map(Span::by_ref).collect();
+                merged.iter().map(Span::by_ref).collect()
             }
-        }
+        };
         for spans in runs::chunks(&run) {
             self.put(&keys::queue(id, spans[0].first), &Segment::of(spans))?;
         }

@@ -308,7 +308,7 @@ impl Generation {
 
     /// Frees its memory bit by bit, since all of it takes a while.
     pub(super) fn free(self, mut step: impl FnMut()) {
-        let Self { conversations, users, revised: _, endings: _, .. } = self;
+        let Self { conversations, users, .. } = self;
         conversations.into_iter().for_each(|_| step());
         users.into_iter().for_each(|_| step());
     }

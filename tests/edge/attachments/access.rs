@@ -102,7 +102,15 @@ async fn a_signed_url_ends_with_its_readers_membership_or_token() {
             .map(str::to_owned)
     };
     let signed = async |url: &str| {
-        reqwest::get(format!("http://{}{url}", node.address())).await.unwrap().status().as_u16()
+        roost_outbound::builder()
+            .build()
+            .unwrap()
+            .get(format!("http://{}{url}", node.address()))
+            .send()
+            .await
+            .unwrap()
+            .status()
+            .as_u16()
     };
     assert_eq!(
         (url_of("carol").await, download_status(&node, "carol", &id, &query).await),

@@ -38,7 +38,7 @@ async fn either_of_two_attempts_may_break_while_the_other_completes_the_file() {
             eventually("it runs", async || parts(&node).len() == 2 * broken + running).await;
         }
         // In the first round one attempt disconnects after the other completes; in the second, before.
-        let late = Some(attempts.remove(broken)).filter(|_| broken == 0);
+        let late = (broken == 0).then_some(attempts.remove(broken));
         eventually("its part goes", async || late.is_some() || parts(&node).len() == 3).await;
         attempts[0].write_all(b"x").await.unwrap();
         assert_eq!(status_line(&mut attempts[0]).await, "HTTP/1.1 201");

@@ -27,11 +27,7 @@ fn content(len: usize) -> Vec<u8> {
 
 /// Begins a user's request.
 fn request(node: &TestNode, user: &str, method: Method, path: &str) -> RequestBuilder {
-    let client = reqwest::Client::builder()
-        .tls_built_in_root_certs(false)
-        .timeout(DEADLINE)
-        .build()
-        .unwrap();
+    let client = roost_outbound::builder().timeout(DEADLINE).build().unwrap();
     client.request(method, format!("http://{}{path}", node.address())).bearer_auth(node.token(user))
 }
 

@@ -85,8 +85,7 @@ impl Fixture {
         let push = Hook::set(&node, "push", paused, |_| (200, String::new())).await;
         let oldest_event = node.admin_request("GET", "/v1/events", None).await["next"].take();
         // An export may take long, while it makes progress.
-        let client =
-            reqwest::Client::builder().tls_built_in_root_certs(false).read_timeout(DEADLINE);
+        let client = roost_outbound::builder().read_timeout(DEADLINE);
         let mut world = Self {
             variables: [("oldest_event", oldest_event), ("url", push.url.clone().into())].into(),
             session: connect(&node, "desk").await.0,

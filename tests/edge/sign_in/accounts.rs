@@ -76,7 +76,7 @@ async fn a_wrong_token_or_code_grants_nothing() {
             jsonwebtoken::encode(
                 &Header::default(),
                 claims,
-                &EncodingKey::from_secret(b"s3cret:+/"),
+                &EncodingKey::from_secret(b"s3cret:+/").unwrap(),
             )
             .unwrap()
         },

@@ -150,7 +150,7 @@ async fn failed_attempts_count_by_the_trusted_address_and_never_refuse_a_valid_p
         TestNode::start_with(|edge| edge.trusted_proxies = vec!["127.0.0.1/32".parse().unwrap()])
             .await;
     wait_for_newest_version(&node).await;
-    let client = reqwest::Client::builder().tls_built_in_root_certs(false).build().unwrap();
+    let client = roost_outbound::builder().build().unwrap();
     let status = async |address: &str, secret: &str| {
         let request = client.post(format!("http://{}/v1/sign-in", node.address()));
         let proof = json!({ "invitation": secret, "device": "phone" }).to_string();

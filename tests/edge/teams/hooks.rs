@@ -1,6 +1,5 @@
 //! Incoming webhooks take what programs send to Slack's, and answer as Slack does.
 
-use reqwest::Client;
 use serde_json::json;
 
 use super::{Person, column, start};
@@ -19,7 +18,7 @@ async fn an_incoming_webhook_posts_to_its_conversation_until_it_is_revoked() {
         .await;
     let (bot, secret) =
         (hook["id"].as_str().unwrap(), hook["url"].as_str().unwrap().rsplit('/').next().unwrap());
-    let client = Client::builder().no_proxy().tls_built_in_root_certs(false).build().unwrap();
+    let client = roost_outbound::builder().no_proxy().build().unwrap();
     let post = async |secret: &str, body: &str| {
         let url = format!("http://{}/v1/hooks/{secret}", node.address());
         let response = client.post(url).body(body.to_owned()).send().await.unwrap();

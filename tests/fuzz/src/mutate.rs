@@ -1,6 +1,6 @@
 //! Random mutations of fuzz inputs.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 

@@ -9,8 +9,8 @@ use std::thread;
 use std::time::Duration;
 
 use mad_turmoil::rand::set_rng;
-use rand010::SeedableRng as _;
-use rand010::rngs::StdRng;
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
 use roost_checker::report::describe;
 
 use crate::coverage::Coverage;

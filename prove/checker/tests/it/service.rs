@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use roost_checker::{Answer, Event, History, Op, Stage};
 use roost_protocol::{Item, ItemContent, Message, build};
 

@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use roost_checker::{Answer, Op};
 use roost_client::protocol::{ConversationKind, CreateConversation, Token, build};
 use roost_client::{Calls as _, Transport};

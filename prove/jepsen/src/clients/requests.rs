@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use roost_client::protocol::limits::{
@@ -343,7 +343,7 @@ impl RequestGenerator<'_> {
     /// A non-empty random selection of the other users.
     fn users(&mut self, max: usize) -> Vec<CompactString> {
         let count = self.rng.random_range(1..=max);
-        self.others.choose_multiple(self.rng, count).cloned().collect()
+        self.others.sample(self.rng, count).cloned().collect()
     }
 }
 

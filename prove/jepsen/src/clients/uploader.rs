@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use rand::rngs::StdRng;
-use rand::{Rng as _, RngCore as _, SeedableRng as _};
+use rand::{Rng as _, RngExt as _, SeedableRng as _};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use roost_storage::files::MAX_PART_BYTES;
 use roost_storage::parts::{FOLDER, PartName};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use roost_checker::{Answer, History, Op};
 use roost_client::protocol::{Item, ItemContent, QueuePage};

@@ -7,13 +7,13 @@
 use std::ffi::OsStr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use fuser::{
-    BackgroundSession, BsdFileFlags, Config, Errno, FileAttr, FileHandle, FileType, Filesystem,
-    FopenFlags, Generation, INodeNo, LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate,
-    ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request,
-    TimeOrNow, WriteFlags,
+    BackgroundSession, Config, Errno, FallocateFlags, FileAttr, FileHandle, FileType, Filesystem,
+    FopenFlags, Generation, INodeNo, LockOwner, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr,
+    ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs,
+    ReplyWrite, Request, SecurityContext, SetAttr, WriteFlags,
 };
 use parking_lot::Mutex;
 use rustix::io::Errno as FsError;
@@ -23,8 +23,6 @@ use super::tree::{BLOCK, Node, ROOT, Tree};
 
 /// Disables the kernel's metadata cache.
 const TTL: Duration = Duration::ZERO;
-/// `fallocate` without growing the file.
-const KEEP_SIZE: i32 = 1;
 /// The size that `statfs` reports for an unlimited disk.
 const UNLIMITED_SIZE: u64 = 1 << 40;
 
@@ -130,29 +128,30 @@ impl Filesystem for FuseAdapter {
         &self,
         _: &Request,
         ino: INodeNo,
-        _: Option<u32>,
-        _: Option<u32>,
-        _: Option<u32>,
-        size: Option<u64>,
-        _: Option<TimeOrNow>,
-        _: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        changes: SetAttr,
         _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
+        _: bool,
         reply: ReplyAttr,
     ) {
         let tree = &mut self.0.lock().tree;
-        let resized = size.map_or(Ok(()), |size| tree.set_len(ino.0, size));
+        let resized = changes.size.map_or(Ok(()), |size| tree.set_len(ino.0, size));
         match resized.and_then(|()| attributes(tree, ino.0)) {
             Ok(attributes) => reply.attr(&TTL, &attributes),
             Err(error) => reply.error(errno(error)),
         }
     }
 
-    fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, _: u32, _: u32, reply: ReplyEntry) {
+    fn mkdir(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        _: Mode,
+        _: Mode,
+        _: Owner,
+        _: &[SecurityContext<'_>],
+        reply: ReplyEntry,
+    ) {
         reply_entry(reply, self.make(parent, name, true));
     }
 
@@ -172,6 +171,7 @@ impl Filesystem for FuseAdapter {
         new_parent: INodeNo,
         new_name: &OsStr,
         _: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         reply_empty(reply, self.0.lock().tree.rename((parent.0, name), (new_parent.0, new_name)));
@@ -182,9 +182,12 @@ impl Filesystem for FuseAdapter {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        _: u32,
-        _: u32,
-        _: i32,
+        _: Mode,
+        _: Mode,
+        _: OpenFlags,
+        _: bool,
+        _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let created = self.make(parent, name, false);
@@ -200,7 +203,7 @@ impl Filesystem for FuseAdapter {
         }
     }
 
-    fn open(&self, _: &Request, ino: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _: &Request, ino: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
         match self.0.lock().tree.opened(ino.0) {
             Ok(()) => reply.opened(FileHandle(0), FopenFlags::empty()),
             Err(error) => reply.error(errno(error)),
@@ -253,18 +256,18 @@ impl Filesystem for FuseAdapter {
         _: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        mode: FallocateFlags,
         reply: ReplyEmpty,
     ) {
         let mut state = self.0.lock();
-        if mode & !KEEP_SIZE != 0 {
+        if !FallocateFlags::FALLOC_FL_KEEP_SIZE.contains(mode) {
             return reply.error(Errno::EOPNOTSUPP);
         }
         if state.capacity.is_some() && !state.has_space(length) {
             return reply.error(Errno::ENOSPC);
         }
         let len = state.tree.len(ino.0).unwrap_or(0);
-        if mode & KEEP_SIZE != 0 || offset + length <= len {
+        if !mode.is_empty() || offset + length <= len {
             return reply.ok();
         }
         reply_empty(reply, state.tree.set_len(ino.0, offset + length));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinHandle;
 
 use super::Kind;
@@ -297,7 +297,7 @@ impl Fault {
                     }
                     cluster.hold_down(node).await?;
                     // The disk's state after a failed sync is undefined.
-                    cluster.disk(node).lose_power(&mut StdRng::from_os_rng());
+                    cluster.disk(node).lose_power(&mut rand::make_rng::<StdRng>());
                     cluster.disk(node).clear_faults();
                     cluster.may_exit(node, false);
                     cluster.release(node)?;

@@ -91,7 +91,7 @@ impl PeerTransport for Net {
                 drop(self.install_gate.read().await);
                 delay = *self.install_time.lock();
                 let decrement = |left: u32| left.checked_sub(1);
-                is_lost = self.responses_to_drop.fetch_update(Relaxed, Relaxed, decrement).is_ok();
+                is_lost = self.responses_to_drop.try_update(Relaxed, Relaxed, decrement).is_ok();
             }
             _ => {}
         }

@@ -130,7 +130,7 @@ impl<'a> View<'a> {
         let evidence = report.evidence.cloned().unwrap_or_else(|| Evidence {
             is_current: status.ready == Some(true)
                 && report.verdict.is_none_or(|it| it.rank >= vec![Weight::Serving as u64]),
-            full_node: Some(status.node).filter(|_| is_full(status) && status.role != "replica"),
+            full_node: (is_full(status) && status.role != "replica").then_some(status.node),
             ..Evidence::default()
         });
         Some(Self { report, status, evidence, voters, reached })

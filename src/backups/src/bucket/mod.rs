@@ -29,7 +29,7 @@ use object_store::path::Path as ObjectPath;
 use object_store::signer::Signer as _;
 use object_store::{
     BackoffConfig, ClientConfigKey, ClientOptions, GetOptions, GetRange, ObjectMeta,
-    ObjectStore as _, PutPayload, RetryConfig,
+    ObjectStore as _, ObjectStoreExt as _, PutPayload, RetryConfig,
 };
 use reqwest::Method;
 use roost_config::duration;
@@ -219,7 +219,7 @@ impl Bucket {
 
     /// An object's length, if it can be found.
     pub(crate) async fn size(&self, name: &str) -> Option<u64> {
-        let path = self.prefix.child(name);
+        let path = self.prefix.clone().join(name);
         self.retry(|| self.store.head(&path)).await.ok().map(|it| it.size)
     }
 
@@ -236,7 +236,8 @@ impl Bucket {
         end: Option<u64>,
         file: &mut (impl Write + Send),
     ) -> anyhow::Result<u64> {
-        let (from, mut etag, mut failures) = (self.prefix.child(name), None, Failures::default());
+        let (from, mut etag, mut failures) =
+            (self.prefix.clone().join(name), None, Failures::default());
         loop {
             let range = end.map_or(GetRange::Offset(offset), |end| GetRange::Bounded(offset..end));
             let options =
@@ -266,13 +267,13 @@ impl Bucket {
 
     /// Removes an object. S3 reports no error for one that is gone.
     pub(crate) async fn remove(&self, name: &str) -> anyhow::Result<()> {
-        let path = self.prefix.child(name);
+        let path = self.prefix.clone().join(name);
         self.retry(|| self.store.delete(&path).map(ignore_absence)).await
     }
 
     /// Stores a small object.
     pub(crate) async fn put_bytes(&self, name: &str, bytes: PutPayload) -> anyhow::Result<()> {
-        let to = self.prefix.child(name);
+        let to = self.prefix.clone().join(name);
         self.retry(|| self.store.put(&to, bytes.clone())).await.map(drop)
     }
 
@@ -283,7 +284,8 @@ impl Bucket {
         name: &str,
         stop: impl Future<Output = anyhow::Error>,
     ) -> anyhow::Result<()> {
-        let (to, id, mut stop) = (self.prefix.child(name), OnceLock::new(), std::pin::pin!(stop));
+        let (to, id, mut stop) =
+            (self.prefix.clone().join(name), OnceLock::new(), std::pin::pin!(stop));
         let mut parts = in_parts(content);
         let start = async {
             match (parts.try_next().await?.unwrap_or_default(), parts.try_next().await?) {
@@ -380,7 +382,8 @@ impl Bucket {
             let credential = self.store.credentials().get_credential().await?;
             let mut request = HttpRequest::new(HttpRequestBody::empty());
             *request.uri_mut() = uri.clone();
-            AwsAuthorizer::new(&credential, "s3", &self.region).authorize(&mut request, None);
+            AwsAuthorizer::new(&credential, "s3", &self.region)
+                .try_authorize(&mut request, None)?;
             let response = client.execute(request).await.map_err(failed)?;
             Ok((response.status(), response.into_body().bytes().await.map_err(failed)?))
         });

@@ -89,8 +89,8 @@ impl Signer {
         let credential = credential.map_err(|why| HttpError::new(HttpErrorKind::Request, why))?;
         AwsAuthorizer::new(&credential, "s3", &self.region)
             .with_sign_payload(signs_payload)
-            .authorize(request, None);
-        Ok(())
+            .try_authorize(request, None)
+            .map_err(|why| HttpError::new(HttpErrorKind::Request, why))
     }
 }
 
@@ -159,7 +159,6 @@ fn profile(options: &ClientOptions, stall: Duration) -> anyhow::Result<Profile> 
     profile.adapt = Box::new(move |http| {
         let is_on = |key| is_on(&options, key);
         let http = proxy.iter().cloned().fold(http, ClientBuilder::proxy);
-        let http = authority.iter().cloned().fold(http, ClientBuilder::add_root_certificate);
         let http = agent.iter().fold(http, ClientBuilder::user_agent);
         let http = idle.into_iter().fold(http, ClientBuilder::pool_idle_timeout);
         let http = pong.into_iter().fold(http, ClientBuilder::http2_keep_alive_timeout);
@@ -169,11 +168,11 @@ fn profile(options: &ClientOptions, stall: Duration) -> anyhow::Result<Profile> 
             .http2_keep_alive_interval(ping)
             .http2_keep_alive_while_idle(is_on(Key::Http2KeepAliveWhileIdle))
             .http2_max_frame_size(frame)
-            .tls_built_in_webpki_certs(true)
+            .tls_certs_merge(roost_outbound::bundled_roots().chain(authority.clone()))
             .connect_timeout(connect.unwrap_or(stall))
             .redirect(redirect::Policy::default())
             .https_only(!is_on(Key::AllowHttp))
-            .danger_accept_invalid_certs(is_on(Key::AllowInvalidCertificates))
+            .tls_danger_accept_invalid_certs(is_on(Key::AllowInvalidCertificates))
     });
     Ok(profile)
 }

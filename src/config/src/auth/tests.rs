@@ -160,7 +160,7 @@ fn an_applications_tokens_do_what_they_claim_unless_that_is_limited() {
         verifier.accept_secret_file(&file(&dir, "shop.key", SECRET)).unwrap();
         max.into_iter().for_each(|max| verifier.limit_application(max));
         let claims = json!({"sub": "shop", "exp": NOW_S + 60, claim: true});
-        let secret = EncodingKey::from_secret(SECRET);
+        let secret = EncodingKey::from_secret(SECRET).unwrap();
         let token = jsonwebtoken::encode(&Header::new(Algorithm::HS256), &claims, &secret).unwrap();
         let [first, again] = [(); 2].map(|()| verifier.verify_at(&token, NOW_MS).unwrap().rights);
         assert_eq!(first, again, "the same when it is known");
@@ -204,7 +204,7 @@ fn a_public_key_is_never_taken_for_a_secret() {
         let forged = jsonwebtoken::encode(
             &header,
             &claims,
-            &EncodingKey::from_secret(key.decoding.try_get_as_bytes().unwrap()),
+            &EncodingKey::from_secret(key.decoding.try_get_as_bytes().unwrap()).unwrap(),
         )
         .unwrap();
         assert_eq!(verifier(&key).verify_at(&forged, NOW_MS), Err(AuthError::UnknownKey));
@@ -252,8 +252,12 @@ fn a_shared_secret_signs_hs256_and_nothing_else() {
     verifier.accept_secret_file(&file(&dir, "shared.key", &content)).unwrap();
     let claims = json!({"sub": "alice", "exp": NOW_S + 60});
     let token = |algorithm| {
-        jsonwebtoken::encode(&Header::new(algorithm), &claims, &EncodingKey::from_secret(SECRET))
-            .unwrap()
+        jsonwebtoken::encode(
+            &Header::new(algorithm),
+            &claims,
+            &EncodingKey::from_secret(SECRET).unwrap(),
+        )
+        .unwrap()
     };
     assert!(verifier.verify_at(&token(Algorithm::HS256), NOW_MS).is_ok());
     assert_eq!(verifier.verify_at(&token(Algorithm::HS512), NOW_MS), Err(AuthError::UnknownKey));
@@ -268,7 +272,7 @@ fn keys_and_secrets_are_read_as_editors_save_them() {
     let secret = std::str::from_utf8(SECRET).unwrap();
     let claims = json!({"sub": "alice", "exp": NOW_S + 60});
     let signed_with = |secret: &[u8]| {
-        let key = EncodingKey::from_secret(secret);
+        let key = EncodingKey::from_secret(secret).unwrap();
         jsonwebtoken::encode(&Header::new(Algorithm::HS256), &claims, &key).unwrap()
     };
     let pair = key_pair();
@@ -366,7 +370,7 @@ fn issuers_match_exactly_and_limit_only_the_providers_tokens() {
         let claims = claims(wrong);
         assert_eq!(rights(&signed(&provider, &claims)), Err(AuthError::Issuer), "{claims}");
         assert_eq!(rights(&signed(&own, &claims)), Ok(Rights::Admin));
-        let secret = EncodingKey::from_secret(SECRET);
+        let secret = EncodingKey::from_secret(SECRET).unwrap();
         let shops = jsonwebtoken::encode(&Header::new(Algorithm::HS256), &claims, &secret).unwrap();
         assert_eq!(rights(&shops), Ok(Rights::Admin));
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use rand::RngCore as _;
+use rand::Rng as _;
 use rcgen::SubjectPublicKeyInfo;
 use roost_cluster::host::unix_ms;
 use serde::{Deserialize, Serialize};

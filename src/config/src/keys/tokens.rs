@@ -119,5 +119,5 @@ fn ed25519_pem(pair: &KeyPair) -> Zeroizing<String> {
     let longer = Zeroizing::new(pair.serialize_der());
     let key = Zeroizing::new([&HEAD, &longer[HEAD.len()..HEAD.len() + 32]].concat());
     let text = Zeroizing::new(STANDARD.encode(&*key));
-    Zeroizing::new(format!("-----BEGIN PRIVATE KEY-----\n{}\n-----END PRIVATE KEY-----\n", &*text))
+    Zeroizing::new(format!("-----BEGIN PRIVATE KEY-----\n{}\n-----END PRIVATE KEY-----\n", *text))
 }

@@ -56,8 +56,7 @@ impl Load {
     pub(crate) fn count(&self, Period(period): Period) {
         let none = u64::from(period) << 32;
         let add = |active: u64| if active >> 32 == none >> 32 { active + 1 } else { none + 1 };
-        let before =
-            self.active.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| Some(add(n)));
+        let before = self.active.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| Some(add(n)));
         if before.is_ok_and(|before| add(before) - none >= u64::from(self.busy_sessions)) {
             self.busy_until.store(period.wrapping_add(2), Ordering::Relaxed);
         }

@@ -4,7 +4,6 @@
 //! cannot starve others, and health checks work even when all HTTP slots are taken. Idle connections are evicted once
 //! others wait.
 
-use std::convert::Infallible;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -120,7 +119,7 @@ impl HttpClient {
     pub(super) async fn answer(
         self: Arc<Self>,
         mut request: Request<Incoming>,
-    ) -> Result<Response, Infallible> {
+    ) -> Result<Response, !> {
         self.tracker.enter(Phase::Handling);
         self.tracker.set_has_body(!request.body().is_end_stream());
         request.extensions_mut().insert(Connection(Arc::<Self>::downgrade(&self)));

@@ -2,7 +2,6 @@
 //!
 //! It cannot check tokens, so its verdict is public: it names the phase, and paths only to this machine.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::Json;
@@ -37,16 +36,12 @@ const MAX_CONNECTIONS: usize = 64;
 pub type Judge<'a> = &'a (dyn Fn(bool) -> BoxFuture<'a, Verdict> + Sync);
 
 /// Answers until it is dropped, which also frees the port.
-pub async fn stand_in(
-    options: &EdgeOptions,
-    certificate: Certificate,
-    judge: Judge<'_>,
-) -> Infallible {
+pub async fn stand_in(options: &EdgeOptions, certificate: Certificate, judge: Judge<'_>) -> ! {
     sleep(DELAY).await;
     // The real listener reports what is wrong with the certificate or the address.
     let tls = tls::acceptor(certificate, options.tls.clone()).ok();
     let listener = (options.listen.port() > 0).then(|| listen_tcp(options.listen).ok()).flatten();
-    let Some(((tls, _), listener)) = tls.zip(listener) else { return std::future::pending().await };
+    let Some(((tls, _), listener)) = tls.zip(listener) else { std::future::pending().await };
     let mut connections = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -74,7 +69,7 @@ async fn answer(stream: TcpStream, tls: TlsAcceptor, is_local: bool, judge: Judg
             let headers = response.headers_mut();
             headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
             headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static("authorization"));
-            Ok::<_, Infallible>(response)
+            Ok::<_, !>(response)
         }
     });
     let stream = TokioIo::new(MaybeTlsStream::new(stream, tls, TlsFlag::default()));

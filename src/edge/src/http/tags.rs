@@ -1,8 +1,6 @@
 //! Conditional changes of settings (RFC 9110): a `GET` gives an `ETag`, and a `PUT` with `If-Match` is refused if the
 //! setting has changed since.
 
-use std::convert::Infallible;
-
 use axum::Json;
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
@@ -37,9 +35,9 @@ impl<T: ToSchema> Describe for WithETag<T> {
 pub(super) struct IfMatch(pub(super) Precondition);
 
 impl<S: Sync> FromRequestParts<S> for IfMatch {
-    type Rejection = Infallible;
+    type Rejection = !;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, !> {
         let mut tags = Vec::new();
         for value in parts.headers.get_all(IF_MATCH) {
             let value = String::from_utf8_lossy(value.as_bytes());

@@ -86,7 +86,7 @@ pub(crate) struct NoBody;
 impl super::route::Describe for NoBody {}
 
 impl<S: Send + Sync> FromRequest<S> for NoBody {
-    type Rejection = std::convert::Infallible;
+    type Rejection = !;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Self::Rejection> {
         if request.method().is_safe() {

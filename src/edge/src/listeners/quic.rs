@@ -49,7 +49,7 @@ pub(crate) fn server_config(
     options: &EdgeOptions,
 ) -> Result<ServerConfig, EdgeError> {
     let refused = |why: &dyn std::fmt::Display| EdgeError::Certificate(why.to_string());
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(roost_cluster::crypto_provider());
     let mut tls = rustls::ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(|why| refused(&why))?

@@ -128,7 +128,6 @@ pub(crate) fn upgrade_leased<F: Future<Output = ()> + Send>(
 }
 
 /// Validates a handshake; returns its response and the connection's slots.
-#[expect(clippy::result_large_err, reason = "either is answered at once")]
 pub(crate) fn accept_handshake(
     context: &Context,
     request: &Request,

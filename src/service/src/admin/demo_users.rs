@@ -2,7 +2,7 @@
 //!
 //! An ID is a name plus a random part, so that it never collides with a real user's.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use roost_storage::model::UserId;
 
 const PREFIX: &str = "demo-";

@@ -62,9 +62,7 @@ impl FeedPosition {
     pub fn of(text: &str) -> Result<Self, ErrorBody> {
         let bytes = URL_SAFE_NO_PAD.decode(text).ok().filter(|bytes| bytes.len() == 24);
         let bytes = bytes.ok_or_else(|| bad_request("`after` is not a valid feed cursor"))?;
-        let mut numbers = bytes
-            .chunks_exact(8)
-            .map(|part| u64::from_be_bytes(part.try_into().unwrap_or_default()));
+        let mut numbers = bytes.as_chunks().0.iter().copied().map(u64::from_be_bytes);
         let mut next = || numbers.next().unwrap_or_default();
         Ok(Self { mark: Mark { epoch: next(), at: next() }, seq: next() })
     }

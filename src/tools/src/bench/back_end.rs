@@ -29,7 +29,8 @@ impl Backend {
     /// # Errors
     /// The HTTP client cannot be set up.
     pub(crate) fn new(token: String, call_timeout: Duration) -> anyhow::Result<Self> {
-        let http = reqwest::Client::builder()
+        let http = roost_outbound::builder()
+            .tls_certs_merge(roost_outbound::public_roots())
             .no_proxy()
             .tcp_nodelay(true)
             .timeout(call_timeout)

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use parking_lot::Mutex;
-use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use roost_client::protocol::{Request, Response};
 use roost_client::{ClientError, PendingReply};
@@ -88,7 +87,7 @@ impl Senders {
         in_flight: &Arc<InFlight>,
         runtime: &Handle,
     ) -> u64 {
-        let mut rng = SmallRng::from_os_rng();
+        let mut rng = rand::make_rng::<SmallRng>();
         let mut not_sent = 0;
         for count in 0_u64.. {
             let at = due_at(count);

@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use roost_client::ClientError;
 use roost_client::protocol::{ItemContent, Pull, Request, Response, SendMessage, Target, build};
 use serde_json::json;
@@ -143,7 +143,7 @@ async fn pull_loop(
     counters: Arc<Counters>,
     window: Window,
 ) -> (Tally, u64) {
-    let mut rng = SmallRng::from_os_rng();
+    let mut rng = rand::make_rng::<SmallRng>();
     let (mut tally, mut short_pulls) = (Tally::default(), 0);
     loop {
         let started = Instant::now();

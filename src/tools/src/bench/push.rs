@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
-use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use roost_client::protocol::limits::MAX_WINDOW;
 use roost_client::protocol::{
@@ -164,7 +163,7 @@ impl Pair {
         window: Window,
     ) -> PairStats {
         let mut counted = PairStats::default();
-        let mut rng = SmallRng::from_os_rng();
+        let mut rng = rand::make_rng::<SmallRng>();
         // Stagger the pairs' start times.
         let offset = self.index as f64 * 0.618 % 1.0;
         let mut due = Instant::now() + interval.unwrap_or_default().mul_f64(offset);

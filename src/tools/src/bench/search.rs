@@ -10,7 +10,7 @@ use anyhow::{Context as _, ensure};
 use futures_util::future::join_all;
 use futures_util::stream::{self, FuturesUnordered, StreamExt as _, TryStreamExt as _};
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use rand_distr::{Distribution as _, Zipf};
 use roost_api::search::SearchRequest;
 use roost_client::ClientError;
@@ -174,7 +174,7 @@ impl Searcher<'_> {
 
     /// Searches for one word, or two, until the window ends.
     async fn search_loop(&self, window: Window) -> Tally {
-        let (mut rng, mut tally) = (SmallRng::from_os_rng(), Tally::default());
+        let (mut rng, mut tally) = (rand::make_rng::<SmallRng>(), Tally::default());
         while Instant::now() < window.end {
             let words: Vec<String> = (0..rng.random_range(1..=2)).map(|_| word(&mut rng)).collect();
             let (user, started) = (rng.random_range(0..self.groups.len()), Instant::now());

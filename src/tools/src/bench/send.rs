@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
 use roost_client::protocol::{CompactString, Request, SendMessage, Target, build};
 use serde_json::json;
 use tokio::task::JoinSet;
@@ -123,7 +123,7 @@ impl Senders {
 
     async fn send_loop(self: Arc<Self>, sender: usize, senders: usize, window: Window) -> Tally {
         let indexes = connection_indexes(sender, senders, self.sessions.len());
-        let mut rng = SmallRng::from_os_rng();
+        let mut rng = rand::make_rng::<SmallRng>();
         let mut tally = Tally::default();
         for count in 0.. {
             let started = Instant::now();

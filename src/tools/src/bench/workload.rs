@@ -10,7 +10,7 @@
 use std::str::FromStr;
 
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use rand_distr::{Distribution as _, Zipf};
 use roost_client::protocol::{Body, CompactString, format_compact, limits};
 

@@ -160,9 +160,9 @@ impl LocalFile {
     fn hashed(&self, folder: &Path) -> anyhow::Result<(PathBuf, Sha256)> {
         let path =
             locate(folder, &self.path).map_err(|why| anyhow::anyhow!("{} {why}", self.path))?;
-        let mut hash = Sha256::new();
+        let mut hash = digest_io::IoWrapper(Sha256::new());
         io::copy(&mut File::open(&path)?, &mut hash)?;
-        Ok((path, hash))
+        Ok((path, hash.0))
     }
 
     /// The metadata of its upload, without the client ID.

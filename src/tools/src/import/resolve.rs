@@ -469,7 +469,8 @@ impl<'a, 'b> Resolver<'a, 'b> {
         self.head.members += 1;
         self.planner.plan.bodies.push(&(line, &member))?;
         member.joined_at_ms *= u64::from(self.head.is_dated);
-        Ok(serde_json::to_writer(&mut self.outline, &member)?)
+        self.outline.update(serde_json::to_vec(&member)?);
+        Ok(())
     }
 }
 

@@ -29,7 +29,9 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use parking_lot::{MappedRwLockReadGuard, Mutex, RwLock, RwLockReadGuard};
+use parking_lot::{
+    MappedRecursiveRwLockReadGuard, Mutex, RecursiveRwLock, RecursiveRwLockReadGuard,
+};
 
 use self::pages::Pages;
 use super::{Change, Direction, Engine, Visitor, batches, cannot_open, is_loss, visit_pairs};
@@ -56,7 +58,7 @@ pub struct SledEngine {
     folder: PathBuf,
     cache_bytes: usize,
     /// `None` after a failed attempt to start with new files.
-    database: RwLock<Option<Database>>,
+    database: RecursiveRwLock<Option<Database>>,
 }
 
 struct Database {
@@ -146,7 +148,7 @@ impl SledEngine {
     }
 
     pub(super) fn with_cache(path: &Path, cache_bytes: usize) -> Result<Self, Fault> {
-        let database = RwLock::new(Some(Database::open(path, cache_bytes)?));
+        let database = RecursiveRwLock::new(Some(Database::open(path, cache_bytes)?));
         Ok(Self { folder: path.to_owned(), cache_bytes, database })
     }
 
@@ -171,8 +173,8 @@ impl SledEngine {
         IS_STUCK.load(Ordering::Relaxed)
     }
 
-    fn database(&self) -> Result<MappedRwLockReadGuard<'_, Database>, Fault> {
-        RwLockReadGuard::try_map(self.database.read_recursive(), Option::as_ref)
+    fn database(&self) -> Result<MappedRecursiveRwLockReadGuard<'_, Database>, Fault> {
+        RecursiveRwLockReadGuard::try_map(self.database.read(), Option::as_ref)
             .map_err(|_| Fault::Stopped("sled could not start with new files".to_owned()))
     }
 }

@@ -34,11 +34,11 @@ impl Log {
     }
 
     fn pack(&self) -> ByteBuf {
-        lz4_flex::compress_prepend_size(&codec::encode(self)).into()
+        lz4_flex::block::compress_prepend_size(&codec::encode(self)).into()
     }
 
     fn unpack(bytes: &[u8]) -> Self {
-        let bytes = lz4_flex::decompress_size_prepended(bytes).unwrap();
+        let bytes = lz4_flex::block::decompress_size_prepended(bytes).unwrap();
         codec::decode("a recorded log", &bytes, usize::MAX).unwrap()
     }
 

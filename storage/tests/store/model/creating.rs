@@ -206,16 +206,13 @@ impl Model {
         }
         let file = picture.as_deref().and_then(FileId::of_picture);
         if let Some(id) = file {
-            self.check_attachable(
-                Some(&owner).filter(|_| !by_backend),
-                &FileRef { id, from: None },
-            )?;
+            self.check_attachable((!by_backend).then_some(&owner), &FileRef { id, from: None })?;
         }
         let id = self.make_group(new, &all_members);
         if retention != Retention::Forever {
             self.record_choice(&id, retention, by_backend);
         }
-        self.bring_in(&id, Some(&owner).filter(|_| !by_backend), &all_members);
+        self.bring_in(&id, (!by_backend).then_some(&owner), &all_members);
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
         self.govern(&id, terms, change);
         let now_ms = self.now_ms;
@@ -288,7 +285,7 @@ impl Model {
         all_members: &BTreeSet<UserId>,
     ) -> ConversationId {
         let id = ConversationId::assigned(new.kind, ShardId(0), self.next_id_number());
-        let owner = Some(&new.owner).filter(|_| new.kind != ConversationKind::Direct);
+        let owner = (new.kind != ConversationKind::Direct).then_some(&new.owner);
         self.insert_conversation(&id, new.kind, new.retention, all_members, owner);
         for member in all_members {
             self.notify_member(member, &id, member, MemberChange::Joined);

@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
 use tokio::sync::Notify;
 
 use super::Plan;
@@ -82,7 +82,7 @@ pub(super) struct Ledger {
 
 impl Ledger {
     pub(super) fn new(plan: Plan) -> Self {
-        let mut rng = SmallRng::from_os_rng();
+        let mut rng = rand::make_rng::<SmallRng>();
         Self {
             wake: (0..plan.users).map(|_| Notify::new()).collect(),
             letters: (0..LETTERS + plan.body).map(|_| rng.random_range('a'..='z')).collect(),

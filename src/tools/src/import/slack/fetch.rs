@@ -199,7 +199,8 @@ impl Fetching {
             _ if attempt.previous().len() > MAX_REDIRECTS => attempt.error("too many redirects"),
             _ => attempt.follow(),
         });
-        let mut http = Client::builder()
+        let mut http = roost_outbound::builder()
+            .tls_certs_merge(roost_outbound::public_roots())
             .redirect(policy)
             .referer(false)
             .connect_timeout(TIMEOUT)
