@@ -188,11 +188,17 @@ const IDLE_THREAD_TIME: std::time::Duration = std::time::Duration::from_millis(5
 /// Tokio's default, which holds without a memory budget.
 const MAX_BLOCKING_THREADS: usize = 512;
 
+/// How long the allocator keeps freed memory under a tight budget. Its default is a second.
+const TIGHT_PURGE_DELAY_MS: u8 = 10;
+
 /// Not generic: a runtime's loop is much to compile for each command.
 fn run_boxed(
     memory: MemoryBudget,
     command: LocalBoxFuture<'_, anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
+    if memory.is_tight() {
+        mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, TIGHT_PURGE_DELAY_MS.into());
+    }
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     // Who set this knows better.
     if env::var_os("TOKIO_WORKER_THREADS").is_none() {

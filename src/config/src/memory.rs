@@ -158,6 +158,11 @@ impl MemoryBudget {
         MIN_BLOCKING_THREADS + self.count(BUDGET_PER_THREAD, default - MIN_BLOCKING_THREADS)
     }
 
+    /// Whether the memory that a second of load frees is a large part of the budget.
+    pub fn is_tight(self) -> bool {
+        self.0.is_some_and(|budget| budget < 1 << 30)
+    }
+
     /// How many HTTP connections may be open.
     pub fn http_connections(self, default: usize) -> usize {
         self.count(BUDGET_PER_HTTP_CONNECTION, default)
