@@ -23,7 +23,7 @@ const DEAD: &str = "dead";
 /// The settings of a sender whose service is at `url`.
 pub(crate) fn sender(url: &str) -> Value {
     json!({
-        "kind": "apns", "key": rcgen::KeyPair::generate().unwrap().serialize_pem(), "preview": true,
+        "kind": "apns", "key": rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_pem(), "preview": true,
         "key_id": "ABC123DEFG", "team_id": "DEF123GHIJ", "topic": "com.shop.app", "url": url,
     })
 }

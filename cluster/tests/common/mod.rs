@@ -102,7 +102,7 @@ pub(crate) struct TestCluster {
 impl TestCluster {
     pub(crate) fn new(nodes: u64) -> Self {
         take_turn(Load::Light);
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = CertificateParams::new(vec![]).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = params.self_signed(&key).unwrap();
@@ -112,7 +112,7 @@ impl TestCluster {
     }
 
     pub(crate) fn tls(&self, id: NodeId) -> PeerTls {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let params = CertificateParams::new(vec![format!("node-{id}.roost")]).unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
         let key = rustls::pki_types::PrivatePkcs8KeyDer::from(key.serialize_der()).into();

@@ -235,7 +235,7 @@ fn challenge_certificate(
     digest: &str,
 ) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), Failure> {
     let digest: [u8; 32] = STANDARD.decode(digest)?.try_into().map_err(|_| "no SHA-256")?;
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut params = CertificateParams::new([name.to_owned()])?;
     params.custom_extensions = vec![CustomExtension::new_acme_identifier(&digest)];
     let certificate = params.self_signed(&key)?;

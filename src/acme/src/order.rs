@@ -227,7 +227,8 @@ impl<'a> Attempt<'a> {
         let options = &self.service.options;
         let names: Vec<_> = options.acme_domains.iter().cloned().map(Identifier::Dns).collect();
         let url = account.new_order(&NewOrder::new(&names)).await?.url().to_owned();
-        let key = STANDARD.encode(KeyPair::generate()?.serialize_der());
+        let key =
+            STANDARD.encode(KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_der());
         let pending = Pending { request: request(options), url, key };
         // Authorities may return an order that exists. Then its key stays: it may be finalized already.
         let insert_if_absent = |current: &mut Option<Pending>| {

@@ -190,7 +190,7 @@ impl ClusterKeys {
             }
         }
         let (certificate_path, key_path) = pair_in(&self.writable, node_id);
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate_pem = self.certify(node_id, names, &key)?;
         let key_pem = Zeroizing::new(key.serialize_pem());
         if lock.is_some() {

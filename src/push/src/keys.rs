@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn a_key_is_read_however_it_was_saved_and_signs_for_its_public_key() {
-        let pair = rcgen::KeyPair::generate().unwrap();
+        let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let pem = pair.serialize_pem();
         let key = EcKey::parse(&pem).unwrap();
         let saved = [

@@ -477,7 +477,8 @@ impl Store {
 
     /// Whether a snapshot is being installed: [`Store::view`] would wait.
     pub fn is_being_replaced(&self) -> bool {
-        self.gate.is_locked_exclusive()
+        // This also fails while an install waits for the queries under way.
+        self.gate.try_read().is_none()
     }
 
     fn behind<'a>(&'a self, gate: RwLockReadGuard<'a, ()>) -> View<'a> {

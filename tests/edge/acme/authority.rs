@@ -57,7 +57,7 @@ impl Authority {
             let padding = [vec![4, 0x82, 0x14, 0], vec![0; 0x1400]].concat();
             params.custom_extensions =
                 vec![CustomExtension::from_oid_content(&[2, 5, 99], padding)];
-            let key = KeyPair::generate().unwrap();
+            let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
             let issuer = match issuers.last() {
                 None => CertifiedIssuer::self_signed(params, key),
                 Some(parent) => CertifiedIssuer::signed_by(params, key, parent),
@@ -98,7 +98,9 @@ impl Authority {
         }
         let issuer = self.issuers.last().unwrap();
         let leaf = match fault {
-            Fault::OtherKey => csr.params.signed_by(&KeyPair::generate().unwrap(), issuer),
+            Fault::OtherKey => csr
+                .params
+                .signed_by(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), issuer),
             _ => csr.signed_by(issuer),
         };
         let intermediates = self.issuers[1..].iter().rev().map(CertifiedIssuer::pem);

@@ -73,7 +73,7 @@ pub fn hosts_of(certificate: &CertificateDer<'_>) -> Vec<String> {
 
 /// A new authority: its certificate, and its key in PEM.
 pub(super) fn generate() -> Result<(CertificateDer<'static>, Zeroizing<String>), KeyError> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut params = certificate_params(&format!("Roost cluster {:08x}", rand::random::<u32>()));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

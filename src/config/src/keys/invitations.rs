@@ -307,7 +307,9 @@ mod tests {
     fn an_invitation_lets_one_node_in() {
         let folder = tempfile::tempdir().unwrap();
         let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
-        let [first, second] = [(); 2].map(|()| KeyPair::generate().unwrap().public_key_pem());
+        let [first, second] = [(); 2].map(|()| {
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem()
+        });
         let secret = keys.invite(HOUR, None).unwrap();
         // The members are the numbers below.
         let claim = |secret: &str, key: &str, next| {
@@ -336,7 +338,7 @@ mod tests {
     fn a_claim_ends() {
         let folder = tempfile::tempdir().unwrap();
         let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
-        let key = KeyPair::generate().unwrap().public_key_pem();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem();
         let secret = keys.invite(HOUR, None).unwrap();
         let claim = |next| keys.claim(&secret, &key, &[], (&BTreeSet::from([1]), next));
         let pass = |time: Duration| {
@@ -362,7 +364,7 @@ mod tests {
     fn an_invitation_expires_and_requires_the_ca_key() {
         let folder = tempfile::tempdir().unwrap();
         let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
-        let key = KeyPair::generate().unwrap().public_key_pem();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem();
         let secret = keys.invite(Duration::ZERO, None).unwrap();
         assert!(matches!(
             keys.claim(&secret, &key, &[], (&BTreeSet::from([1]), 2)),

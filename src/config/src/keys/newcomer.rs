@@ -71,7 +71,7 @@ pub(super) fn own_key(path: &Path) -> Result<KeyPair, KeyError> {
     if path.exists() {
         return read_key(path);
     }
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     replace(path, Zeroizing::new(key.serialize_pem()).as_bytes())?;
     Ok(key)
 }

@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn a_replacement_needs_the_name_and_a_valid_chain_of_its_own() {
-        let new_key = || KeyPair::generate().unwrap();
+        let new_key = || KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let (key, root) = (new_key().serialize_pem(), authority("root", 3000));
         let root = CertifiedIssuer::self_signed(root, new_key()).unwrap();
         let same_key = || KeyPair::from_pem(&key).unwrap();
