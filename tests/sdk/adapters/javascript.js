@@ -242,4 +242,7 @@ lines.on('close', async () => {
     // On a phone, a pending logout and a socket that is not open yet last until the application ends.
     native.kill()
   }
+  // Node keeps a closed WebSocket until the other side responds, which it never does on a silent network.
+  const isLeftOver = (/** @type {string} */ kind) => kind === 'TCPSocketWrap' || kind === 'PipeWrap'
+  setInterval(() => process.getActiveResourcesInfo().every(isLeftOver) && process.exit(), 2_000).unref()
 })
