@@ -10,6 +10,9 @@ from pathlib import Path
 
 from harness.disks import MIB, run
 
+#: The most anonymous memory that a node may have, as a multiple of its budget.
+TOLERANCE = 1.25
+
 
 @contextmanager
 def disk(folder: Path, size: int) -> Iterator[None]:

@@ -30,7 +30,6 @@ from floods.samples import Samples, head, request_frame, websocket
 from floods.sockets import Streams, after, flood
 
 DISK_MIB = 600
-TOLERANCE = 1.25
 #: A user's devices, and the connections of other floods.
 DEVICES, CONNECTIONS, MANY_CONNECTIONS = 64, 100, 1_500
 #: A daily limit that no flood reaches. Without any, a user would have no share of the disk.
@@ -92,7 +91,7 @@ class Floods:
         disk = f"{disk_usage_ratio(self.node.data):.0%} of the disk"
         print(f"{name}: {successes} successes, {peak} MiB, {disk}", flush=True)
         self.node.assert_running()
-        assert peak <= TOLERANCE * self.options.budget, f"{name} took {peak} MiB"
+        assert peak <= box.TOLERANCE * self.options.budget, f"{name} took {peak} MiB"
         self.highest_mib, self.count = max(self.highest_mib, peak), self.count + 1
 
     def session(self, token: str | None, frames: Callable[[], Iterator[bytes]]) -> Streams:
