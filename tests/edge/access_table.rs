@@ -40,7 +40,7 @@ const ROUTES: &[(Level, &str, &str)] = &[
     (Level::Backend, "send", "sendMessage editMessage recallMessage"),
     (Level::Backend, "feed", "listEvents*"),
     (Level::Backend, "conversations", "createConversation changeConversation deleteConversation setRetention dryRunRetention \
-        addMember removeMember setRole muteMember unmuteMember banUser unbanUser setNotifications"),
+        addMembers removeMembers addMember removeMember setRole muteMember unmuteMember banUser unbanUser setNotifications"),
     (Level::Backend, "users", "signOut showSuspension suspendUser unsuspendUser listDevices removeDevice setPush removePush \
         setFileQuota showUserLimits setUserLimits"),
     (Level::Backend, "delete_users", "deleteUser showDeletion restoreUser"),

@@ -357,3 +357,34 @@ async fn the_node_shows_its_health_and_metrics() {
     }
     node.node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn long_lists_are_compressed_on_request_but_no_response_with_a_secret() {
+    let node = TestNode::start().await;
+    let members: Vec<_> = (0..300).map(|number| format!("user{number}")).collect();
+    let group = json!({ "kind": "group", "members": members });
+    node.admin_request("POST", "/v1/conversations", Some(group)).await;
+    let (client, base) = (roost_outbound::builder().build().unwrap(), node.address());
+    let fetch = async |request: reqwest::RequestBuilder, accepted: &str| {
+        let request = request.bearer_auth(node.admin()).header("accept-encoding", accepted);
+        let response = request.send().await.unwrap().error_for_status().unwrap();
+        let is_gzip = response.headers().get("content-encoding").is_some_and(|it| it == "gzip");
+        (is_gzip, response.bytes().await.unwrap())
+    };
+    let get = |path: &str| client.get(format!("http://{base}{path}"));
+
+    let path = "/v1/users?limit=500&typo=1";
+    let (is_gzip, plain) = fetch(get(path), "gzip;q=0").await;
+    assert!(!is_gzip && String::from_utf8_lossy(&plain).contains("typo"));
+    let (is_gzip, compressed) = fetch(get(path), "br, gzip").await;
+    assert!(is_gzip && compressed.len() < plain.len() / 3);
+    let text = std::io::read_to_string(flate2::read::GzDecoder::new(&compressed[..])).unwrap();
+    assert_eq!(text.as_bytes(), plain);
+    assert!(fetch(get("/metrics"), "gzip").await.0);
+    assert!(!fetch(get("/v1/users?limit=1"), "gzip").await.0);
+
+    let people: Vec<_> = (0..200).map(|it| json!({ "user": format!("new{it}") })).collect();
+    let invite = client.post(format!("http://{base}/v1/sign-in/invitations"));
+    let (is_gzip, links) = fetch(invite.json(&json!({ "people": people })), "gzip").await;
+    assert!(!is_gzip && links.len() > 10_000);
+}

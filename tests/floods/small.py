@@ -34,7 +34,9 @@ def exchange(node: Node, devices: list[Device], number: int) -> None:
     message: Json = {"to": f"u{recipient}", "client_id": word, "body": f"about the {word} " * 10}
     with closing(node.connect()) as api:
         if content:
-            message["files"] = [api.call("POST", f"/v1/files?user=u{sender}", content)["file"]["id"]]
+            message["files"] = [
+                api.call("POST", f"/v1/files?user=u{sender}", content)["file"]["id"]
+            ]
         devices[sender].call("send", message)
         while devices[recipient].messages <= turn:
             devices[recipient].receive()

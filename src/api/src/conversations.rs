@@ -16,6 +16,7 @@ pub const CONVERSATIONS_PATH: &str = "/v1/conversations";
 pub const CONVERSATION_PATH: PathTemplate<1> = PathTemplate::new("/v1/conversations/{id}");
 pub const RETENTION_PATH: PathTemplate<1> = PathTemplate::new("/v1/conversations/{id}/retention");
 pub const MEMBERS_PATH: PathTemplate<1> = PathTemplate::new("/v1/conversations/{id}/members");
+pub const REMOVALS_PATH: PathTemplate<1> = PathTemplate::new("/v1/conversations/{id}/removals");
 pub const MEMBER_PATH: PathTemplate<2> = PathTemplate::new("/v1/conversations/{id}/members/{user}");
 pub const ROLE_PATH: PathTemplate<2> =
     PathTemplate::new("/v1/conversations/{id}/members/{user}/role");
@@ -203,6 +204,14 @@ pub struct ChangeRequest {
 pub struct RetentionChange {
     /// How long it keeps messages, including those that it has now.
     pub retention: Retention,
+}
+
+/// Users who are added to a conversation, or removed from it.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct MemberList {
+    /// Their IDs.
+    #[schema(value_type = Users)]
+    pub members: Vec<CompactString>,
 }
 
 /// A new role for a member.

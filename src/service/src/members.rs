@@ -3,8 +3,8 @@
 use roost_api::conversations::{MembersQuery, NewMute, RoleChange};
 use roost_protocol as protocol;
 use roost_protocol::{
-    AddMembers, Ban, Done, ErrorBody, Join, Leave, Members, MembersCount, MembersPage, Mute,
-    RemoveMembers, SetRole, build,
+    AddMembers, Ban, CompactString, Done, ErrorBody, Join, Leave, Members, MembersCount,
+    MembersPage, Mute, RemoveMembers, SetRole, build,
 };
 use roost_storage::Fault;
 use roost_storage::command::Command;
@@ -119,15 +119,15 @@ impl Service {
             .await
     }
 
-    /// Adds a member, or removes one.
+    /// Adds members, or removes them.
     pub async fn set_membership(
         &self,
         _: &Backend,
         id: &str,
-        user: &str,
+        members: Vec<CompactString>,
         on: bool,
     ) -> Result<MembersCount, ErrorBody> {
-        let (conversation, members) = (id.into(), vec![user.into()]);
+        let conversation = id.into();
         match on {
             true => self.as_backend(build!(AddMembers { conversation, members })).await,
             false => self.as_backend(build!(RemoveMembers { conversation, members })).await,

@@ -96,6 +96,7 @@ fn conversations() -> Vec<Case> {
     let notifies_all = |request: Request| request.grows_with(&[Members]);
     let put = |rest, body| http_with(&route("PUT", rest), body);
     let delete = |rest| http(&route("DELETE", rest));
+    let post_bea = |rest| http_with(&route("POST", rest), json!({ "members": ["bea"] }));
     let create =
         http_with("POST /v1/conversations", json!({ "kind": "group", "members": ["ann", "bea"] }));
     let dry_run = |retention| {
@@ -117,6 +118,8 @@ fn conversations() -> Vec<Case> {
         notifies_all(delete("/messages/$seq")).given(say("ann")),
         notifies_all(delete("/members/bea")).then(join("bea")),
         notifies_all(join("bea")).given(delete("/members/bea")),
+        notifies_all(post_bea("/removals")).then(join("bea")),
+        notifies_all(post_bea("/members")).given(delete("/members/bea")),
         notifies_all(put("/members/bea/role", json!({ "role": "admin" })))
             .then(put("/members/bea/role", json!({ "role": "member" }))),
         put("/members/bea/notifications", json!({ "on": false, "mentions": true }))

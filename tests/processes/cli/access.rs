@@ -40,6 +40,7 @@ fn changes_and_bulk_reads_are_audited_without_content_and_ordinary_traffic_is_no
     let add = json!({ "add_members": { "conversation": group, "members": ["dan"] } });
     call("POST /v1/users/ann/requests", &backend, add);
     call("POST /v1/users/ann/requests", &backend, json!({ "set_profile": { "name": "private" } }));
+    call("POST /v1/GROUP/removals", &backend, json!({ "members": ["dan", "bob"] }));
     for (request, token) in [
         ("GET /v1/backup", &admin),
         ("GET /v1/backup", &backend),
@@ -66,6 +67,7 @@ fn changes_and_bulk_reads_are_audited_without_content_and_ordinary_traffic_is_no
         ["shop", "findUsers", 200, null],
         ["shop", "requestAsUser", 200, format!("add_members {group} [dan]")],
         ["shop", "requestAsUser", 200, "set_profile"],
+        ["shop", "removeMembers", 200, "count=2 user=dan,bob"],
         ["ops", "backup", 200, null],
         [null, "backup", 403, null],
         ["shop", "exportUser", 200, null],

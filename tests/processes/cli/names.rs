@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::node::Node;
+use crate::node::{Node, http};
 
 /// A successful command's output and its notes.
 fn said(node: &Node, arguments: &[&str]) -> (String, String) {
@@ -61,4 +61,28 @@ fn a_command_on_an_unknown_user_device_or_conversation_says_so_and_who_may_be_me
     assert!(said(&node, &["group", "remove", &group, "U061"]).1.contains("was not a member"));
     let notes = String::from_utf8(node.run(&["group", "add", "lunch", "U061"]).stderr).unwrap();
     assert!(notes.contains(&format!("Did you mean Lunch ({group})?")), "{notes}");
+}
+
+#[test]
+fn commands_on_thousands_of_users_work_in_pages_and_count_those_who_were_not_members() {
+    let node = Node::start();
+    let requests = || -> u64 {
+        let metrics = http(&node, "GET /metrics", "", "");
+        let counts = metrics.lines().filter(|line| line.starts_with("roost_http_requests_total"));
+        counts.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+    };
+    let group = node.lines(&["group", "create", "--as", "ann"]).pop().unwrap();
+    let users: Vec<_> = (0..2_600).map(|number| format!("u{number}")).collect();
+    let users: Vec<_> = users.iter().map(String::as_str).collect();
+
+    let before = requests();
+    let added = node.lines(&[&["group", "add", "--new", &group], &users[..2_500]].concat());
+    assert_eq!(added, [format!("{group} has 2501 members")]);
+    let (output, notes) = said(&node, &[&["group", "remove", &group], &users[1_000..]].concat());
+    assert_eq!(output.trim(), format!("{group} has 1001 members"));
+    assert!(notes.contains("100 of 1600 users were not members"), "{notes}");
+    assert!((5..20).contains(&(requests() - before)));
+
+    node.lines(&["export"]);
+    assert!(requests() - before < 150);
 }

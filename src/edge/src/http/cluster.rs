@@ -26,9 +26,11 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         get(CLUSTER_PATH, "getCluster", bind!(node_status(&by))).immediate()
+            .compressed()
             .summary("Read this node's view of itself and of the cluster")
             .ok(200, "The node's view"),
         get(VERDICT_PATH, "getVerdict", bind!(verdict(&by))).immediate()
+            .compressed()
             .summary("Read whether sends work, this node's findings, and the command to run next")
             .details("It takes a few seconds if sends do not work. A node that is starting, repairing itself or waiting for disk \
                  space answers this route too, without a token, and every other one with 503.")

@@ -7,18 +7,20 @@ use axum::http::StatusCode;
 use axum::{Extension, Json};
 use roost_api::conversations::{
     BAN_PATH, CONVERSATION_PATH, CONVERSATIONS_PATH, CreateRequest, MEMBER_PATH, MEMBERS_PATH,
-    MESSAGE_PATH, MESSAGES_PATH, MUTE_PATH, NOTIFICATIONS_PATH, NewMute, READERS_PATH,
-    RETENTION_PATH, ROLE_PATH, SendRequest,
+    MESSAGE_PATH, MESSAGES_PATH, MUTE_PATH, MemberList, NOTIFICATIONS_PATH, NewMute, READERS_PATH,
+    REMOVALS_PATH, RETENTION_PATH, ROLE_PATH, SendRequest,
 };
 use roost_config::auth::Scope;
-use roost_protocol::{Created, Done, Sent};
+use roost_protocol::{Created, Done, MembersCount, Sent};
 use roost_service::Backend;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::model::UserId;
 
-use super::ApiError;
 use super::audit::{Audit, SharedDetails};
 use super::bind::bind;
 use super::input::{By, JsonBody, Path};
 use super::route::{Route, delete, get, group, patch, post, put};
+use super::{ApiError, NoBody};
 use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -30,6 +32,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(201, "It is new")
             .errors(&[409, 429]),
         get(CONVERSATION_PATH, "getConversation", bind!(conversation(&by, &path, query)))
+            .compressed()
             .scope(Scope::Read)
             .summary("Read a conversation and its members")
             .ok(200, "The conversation")
@@ -59,17 +62,28 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 429]),
         get(MEMBERS_PATH, "listMembers", bind!(members(&by, &path, query)))
+            .compressed()
             .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a conversation's members")
             .ok(200, "The page")
             .errors(&[404]),
-        put(MEMBER_PATH, "addMember", bind!(set_membership(&by, &path, &path, true)))
+        post(MEMBERS_PATH, "addMembers", change_members::<true>)
+            .scope(Scope::Conversations)
+            .summary("Add up to 1,000 members, all or none; existing members stay as they are")
+            .ok(200, "The member count now")
+            .errors(&[404, 429]),
+        post(REMOVALS_PATH, "removeMembers", change_members::<false>)
+            .scope(Scope::Conversations)
+            .summary("Remove up to 1,000 members; users who are none are skipped")
+            .ok(200, "The member count now")
+            .errors(&[404, 429]),
+        put(MEMBER_PATH, "addMember", change_member::<true>)
             .scope(Scope::Conversations)
             .summary("Add a member; an existing member stays as it is")
             .ok(200, "The member count now")
             .errors(&[404, 413, 429]),
-        delete(MEMBER_PATH, "removeMember", bind!(set_membership(&by, &path, &path, false)))
+        delete(MEMBER_PATH, "removeMember", change_member::<false>)
             .scope(Scope::Conversations)
             .summary("Remove a member; for a user who is none, nothing changes")
             .ok(200, "The member count now")
@@ -120,6 +134,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 429]),
         get(MESSAGES_PATH, "readHistory", bind!(history(&by, &path, query)))
+            .compressed()
             .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a conversation's messages")
@@ -147,6 +162,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It is recalled")
             .errors(&[404, 429]),
         get(READERS_PATH, "listReaders", bind!(readers(&by, &path, path, query)))
+            .compressed()
             .scope(Scope::Read)
             .summary("Count and list the members who have read a message, or have not")
             .ok(200, "The page")
@@ -158,6 +174,29 @@ pub(super) fn routes() -> Vec<Route> {
 /// 201 for what is new, 200 for a retry.
 fn created(duplicate: bool) -> StatusCode {
     if duplicate { StatusCode::OK } else { StatusCode::CREATED }
+}
+
+async fn change_member<const ADDS: bool>(
+    State(context): State<Arc<Context>>,
+    By(by): By<Backend>,
+    Path((id, user)): Path<(String, String)>,
+    _: NoBody,
+) -> Result<Json<MembersCount>, ApiError> {
+    Ok(Json(context.set_membership(&by, &id, vec![user.into()], ADDS).await?))
+}
+
+async fn change_members<const ADDS: bool>(
+    State(context): State<Arc<Context>>,
+    By(by): By<Backend>,
+    Path(id): Path<String>,
+    Extension(details): Extension<SharedDetails>,
+    JsonBody(MemberList { members }): JsonBody<MemberList>,
+) -> Result<Json<MembersCount>, ApiError> {
+    // Before the change, which may take effect although the client disconnects. Only what can be a valid request is named.
+    let named =
+        members.iter().take(MAX_MEMBERS_PER_COMMAND).filter(|it| UserId::new(it.as_str()).is_ok());
+    details.lock().users = named.map(ToString::to_string).collect();
+    Ok(Json(context.set_membership(&by, &id, members, ADDS).await?))
 }
 
 async fn create(

@@ -11,6 +11,7 @@ use super::route::{Route, get, group, post};
 pub(super) fn routes() -> Vec<Route> {
     let conversations = vec![
         get(CONVERSATIONS_PATH, "findConversations", bind!(list_conversations(&by, query)))
+            .compressed()
             .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of all conversations, or find one by its key")
@@ -20,6 +21,7 @@ pub(super) fn routes() -> Vec<Route> {
     ];
     let users = vec![
         get(USERS_PATH, "findUsers", bind!(list_users(&by, query)))
+            .compressed()
             .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of all users")
@@ -27,12 +29,14 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "The page")
             .errors(&[413]),
         post(USER_LOOKUPS_PATH, "lookUpUsers", bind!(sign_in.look_up_users(&by, body))).read()
+            .compressed()
             .scope(Scope::Read)
             .audit(Audit::PerRoute)
             .summary("Read whether users exist, their names, and who else may be meant")
             .ok(200, "Their states")
             .errors(&[413]),
         get(PRESENCE_PATH, "readPresence", bind!(presence(&by, query)))
+            .compressed()
             .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read whether users are online, and when they were last seen")

@@ -31,6 +31,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Whether this node can serve: it knows a leader and has caught up")
             .ok(200, "It can"),
         get(METRICS_PATH, "metrics", client_metrics).immediate()
+            .compressed()
             .summary(
                 "Metrics: OpenMetrics if the caller accepts that, else the Prometheus text format",
             )

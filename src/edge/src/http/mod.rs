@@ -15,6 +15,7 @@ pub(crate) mod guard;
 mod memory;
 pub(crate) mod audit;
 mod unknown;
+pub(crate) mod compression;
 pub(crate) mod input;
 pub(crate) mod route;
 pub(crate) mod bind;
@@ -56,6 +57,7 @@ use std::sync::{Arc, LazyLock};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::middleware::{from_fn, from_fn_with_state};
+use axum::routing::MethodRouter;
 
 use self::route::Route;
 use super::Context;
@@ -122,15 +124,18 @@ fn openapi() -> &'static str {
 pub(crate) fn router(context: &Arc<Context>) -> Router {
     let mut router = pages::files::routes();
     for route in routes() {
-        let Route { path, access, scoped, is_read, .. } = route;
+        let Route { path, access, scoped, is_read, is_compressed, .. } = route;
         let log = audit::RouteLog::of(&route);
         let handler = route.into_handler();
+        let compress = |handler: MethodRouter<_>| match is_compressed {
+            true => handler.route_layer(from_fn(compression::compress)),
+            false => handler,
+        };
         let handler = match access {
-            None => handler.layer(DefaultBodyLimit::max(MAX_PUBLIC_BODY_BYTES)),
+            None => compress(handler).layer(DefaultBodyLimit::max(MAX_PUBLIC_BODY_BYTES)),
             Some(rights) => {
                 let guard = guard::Guard { context: Arc::clone(context), rights, scoped, is_read };
-                handler
-                    .layer(from_fn(unknown::report))
+                compress(handler.layer(from_fn(unknown::report)))
                     .layer(from_fn_with_state(guard, guard::require))
             }
         };

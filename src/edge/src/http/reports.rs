@@ -10,6 +10,7 @@ use super::route::{Route, delete, get, group};
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         get(REPORTS_PATH, "listReports", bind!(reports(&by, query)))
+            .compressed()
             .scope(Scope::Reports)
             .audit(Audit::PerPath)
             .summary("Read a page of the open reports")

@@ -191,6 +191,7 @@ pub(crate) struct Route {
     pub(super) shape: Vec<fn(&mut Shape)>,
     /// Whether it first waits until this node shows the writes that it has acknowledged.
     pub(super) is_read: bool,
+    pub(super) is_compressed: bool,
     pub(super) audit: Audit,
     answer: BoxedHandler,
 }
@@ -229,6 +230,7 @@ impl Route {
     ) -> Self {
         Self {
             is_read: method.is_safe(),
+            is_compressed: false,
             audit: if method.is_safe() { Audit::Never } else { Audit::Always },
             method,
             path,
@@ -253,6 +255,11 @@ impl Route {
     /// Skips the read-your-writes wait, for routes that must respond however far this node lags.
     pub(crate) fn immediate(self) -> Self {
         Self { is_read: false, ..self }
+    }
+
+    /// Allows [compression](super::compression) of its responses, which must never hold a secret.
+    pub(crate) fn compressed(self) -> Self {
+        Self { is_compressed: true, ..self }
     }
 
     /// Sets which requests the audit log has, where the method's default does not fit.

@@ -23,6 +23,7 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         post(SEARCH_PATH, "search", search).read()
+            .compressed()
             .filtered_scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Search messages and the names of their files")

@@ -37,11 +37,13 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It is done")
             .errors(&[404, 409, 429]),
         get(QUEUE_PATH, "pullQueue", bind!(pull_queue(&by, &path, query)))
+            .compressed()
             .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a user's queue")
             .ok(200, "The page"),
         get(USER_CONVERSATIONS_PATH, "listConversations", bind!(conversations(&by, &path, query)))
+            .compressed()
             .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a user's conversations")

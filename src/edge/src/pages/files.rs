@@ -17,6 +17,7 @@ use rust_embed::{Embed, EmbeddedFile};
 
 use super::gzip;
 use crate::Context;
+use crate::http::compression::accepts_gzip;
 use crate::http::no_such_route;
 use crate::listeners::origin;
 
@@ -113,7 +114,7 @@ async fn serve_file(path: &str, file: Option<EmbeddedFile>, headers: &HeaderMap)
         .get(IF_NONE_MATCH)
         .and_then(|tags| tags.to_str().ok())
         .is_some_and(|tags| tags.contains(&tag));
-    let gzipped = if gzip::is_accepted(headers) { gzip::of(&file).await } else { None };
+    let gzipped = if accepts_gzip(headers) { gzip::of(&file).await } else { None };
     let tag = if gzipped.is_some() { format!("W/{tag}") } else { tag };
     let common_headers = [
         (CONTENT_TYPE, content_type(path)),

@@ -1,13 +1,17 @@
 //! `roost group members`, `add`, `remove` and `role`.
 
+use std::collections::HashSet;
+
 use clap::Args;
 use reqwest::Method;
 use roost_api::conversations::{
-    CONVERSATION_PATH, CONVERSATIONS_PATH, ConversationDetails, MEMBER_PATH, ROLE_PATH,
+    CONVERSATION_PATH, CONVERSATIONS_PATH, ConversationDetails, MEMBERS_PATH, MemberList,
+    REMOVALS_PATH, ROLE_PATH,
 };
 use roost_api::directory::ConversationEntries;
-use roost_api::escape;
+use roost_api::{PathTemplate, escape};
 use roost_client::protocol::MembersCount;
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::{ConversationId, UserId};
 use serde_json::Value;
 
@@ -16,6 +20,7 @@ use crate::directory::cell;
 use crate::exit::{Cause, Failure};
 use crate::names::{Named, look_up_all};
 use crate::output::{json_line, name, note, print_table, say, time};
+use crate::progress::Progress;
 use crate::target::Target;
 
 /// The unknown users whom a refusal names.
@@ -126,34 +131,46 @@ impl Add {
                 return Err(Failure::new(Cause::Refused, message).into());
             }
         }
-        let mut count = 0;
-        for member in &change.members {
-            count = change.set(&api, Method::PUT, member).await?;
-        }
+        let count = change.post(&api, MEMBERS_PATH).await?;
         say!("{} has {count} members", name(change.conversation.as_str()));
         Ok(())
     }
 }
 
 impl Change {
-    /// Adds or removes one member, and returns how many there are.
-    async fn set(&self, api: &Api, method: Method, member: &UserId) -> anyhow::Result<u64> {
-        let path = MEMBER_PATH.fill([&self.conversation, member]);
-        Ok(api.fetch::<MembersCount>(method, &path).await?.members as u64)
+    /// Posts the members in pages, and returns how many the conversation then has.
+    async fn post(&self, api: &Api, path: PathTemplate<1>) -> anyhow::Result<u64> {
+        let (path, all) = (path.fill([&self.conversation]), self.members.len());
+        let (progress, mut count) = (Progress::new("changing members", all as u64), 0);
+        for (number, page) in self.members.chunks(MAX_MEMBERS_PER_COMMAND).enumerate() {
+            let list = MemberList { members: page.iter().map(|it| it.as_str().into()).collect() };
+            let changed = api.submit::<MembersCount>(Method::POST, &path, &list).await;
+            let done = number * MAX_MEMBERS_PER_COMMAND;
+            if changed.is_err() && done > 0 {
+                note!("the first {done} of {all} users are done; it is safe to run this again");
+            }
+            count = changed?.members as u64;
+            progress.add(page.len() as u64);
+        }
+        progress.finish();
+        Ok(count)
     }
 
     pub(super) async fn remove(self) -> anyhow::Result<()> {
         let (api, id) = (self.target.api()?, self.conversation.as_str());
         let path = format!("{CONVERSATIONS_PATH}?limit=1&prefix={}", escape(id));
         let found = api.fetch::<ConversationEntries>(Method::GET, &path).await.ok();
-        let mut count = found.and_then(|it| Some(it.conversations.first()?.member_count as u64));
-        for member in &self.members {
-            let before = count.replace(self.set(&api, Method::DELETE, member).await?);
-            if before == count {
-                note!("warning: {} was not a member", Named::checked(&api, member).await?.label());
+        let before = found.and_then(|it| Some(it.conversations.first()?.member_count as u64));
+        let count = self.post(&api, REMOVALS_PATH).await?;
+        let all = HashSet::<_>::from_iter(&self.members).len() as u64;
+        match (before.map_or(0, |before| (count + all).saturating_sub(before)), &self.members[..]) {
+            (0, _) => {}
+            (_, [user]) => {
+                note!("warning: {} was not a member", Named::checked(&api, user).await?.label());
             }
+            (absent, _) => note!("warning: {absent} of {all} users were not members"),
         }
-        say!("{} has {} members", name(id), count.unwrap_or(0));
+        say!("{} has {count} members", name(id));
         Ok(())
     }
 }

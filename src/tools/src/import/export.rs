@@ -378,8 +378,12 @@ impl Exporter<'_> {
     }
 
     async fn relations(&mut self, users: &[String]) -> anyhow::Result<()> {
-        let nodes = self.nodes;
-        let mut all = stream::iter(users)
+        let (nodes, mut related) = (self.nodes, Vec::new());
+        for users in users.chunks(MAX_IMPORT_ENTRIES) {
+            let facts = users.iter().zip(nodes.users(users).await?);
+            related.extend(facts.filter_map(|(user, it)| it.has_relations.then_some(user)));
+        }
+        let mut all = stream::iter(related)
             .map(async |user| (user, nodes.relations(user).await))
             .buffered(CONCURRENCY);
         while let Some((user, relations)) = all.next().await {

@@ -24,7 +24,8 @@ const JSON: &str = "application/json";
 const OVERVIEW: &str = "Any node takes any request, and forwards what must reach the leader. Reads reflect every \
     operation that completed before them, unless `local` is set. Errors are JSON with a `code`; `retry` says whether the \
     same request may succeed later. Unknown fields and parameters, such as misspelt ones, are ignored, and the response \
-    names them in `warnings`. Clients use the protocol on `/v1/ws` or QUIC instead.";
+    names them in `warnings`. Long lists are compressed for `Accept-Encoding: gzip`. \
+    Clients use the protocol on `/v1/ws` or QUIC instead.";
 
 const TAGS: [(&str, &str); 15] = [
     ("node", "Health and description of this node"),

@@ -10,6 +10,7 @@ use crate::http::route::{Route, delete, get, put};
 pub(super) fn routes() -> Vec<Route> {
     vec![
         get(FILES_PATH, "listFiles", bind!(list_files(&by, query)))
+            .compressed()
             .filtered_scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a user's or a conversation's files")
