@@ -10,7 +10,7 @@ import sys
 from collections import defaultdict
 
 # One lock file has only one version of these, and a release may need another.
-EXCLUSIVE = ("openraft", "fjall", "lsm-tree", "mimalloc")
+EXCLUSIVE = ("openraft", "mimalloc")
 
 features_by_dependency: defaultdict[tuple[str, str, str], set[str]] = defaultdict(set)
 for package in json.load(sys.stdin)["packages"]:

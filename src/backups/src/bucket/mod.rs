@@ -87,7 +87,9 @@ impl Bucket {
 
     fn open(address: &str, mut connector: Connector) -> anyhow::Result<Self> {
         let variables::Address { bucket, prefix, variables } = variables::Address::parse(address)?;
-        let (mut builder, mut options) = (AmazonS3Builder::new(), ClientOptions::new());
+        // Not every provider has the request that deletes several objects.
+        let mut builder = AmazonS3Builder::new().with_disable_bulk_delete(true);
+        let mut options = ClientOptions::new();
         for (name, value) in &variables {
             match name.to_lowercase().parse() {
                 Ok(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout)) => {

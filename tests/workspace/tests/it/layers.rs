@@ -227,6 +227,7 @@ pub(crate) const PACKAGES: [Package; 32] = [
         folder: "src/tools/",
         // They know the server by its interfaces only.
         may_import: &[
+            "roost-outbound",
             "roost-storage",
             "roost-cluster",
             "roost-protocol",
@@ -277,7 +278,7 @@ pub(crate) const PACKAGES: [Package; 32] = [
         name: "roost-jepsen",
         folder: "prove/jepsen/",
         // It starts the server as a program, and knows it as clients do; and engines and stores alone.
-        may_import: &["roost-client", "roost-checker", "roost-storage"],
+        may_import: &["roost-outbound", "roost-client", "roost-checker", "roost-storage"],
         must_not_use: &[],
     },
     Package {
@@ -307,7 +308,13 @@ pub(crate) const PACKAGES: [Package; 32] = [
     Package {
         name: "roost-bench",
         folder: "bench/",
-        may_import: &["roost-config", "roost-protocol", "roost-tools", "roost-launcher"],
+        may_import: &[
+            "roost-outbound",
+            "roost-config",
+            "roost-protocol",
+            "roost-tools",
+            "roost-launcher",
+        ],
         must_not_use: &[],
     },
     Package {

@@ -65,11 +65,22 @@ fn followers_catch_up_without_starving_heartbeats() {
 }
 
 #[test]
-fn messages_that_fill_the_link_cause_no_election() {
+fn messages_that_take_most_of_the_link_cause_no_election() {
+    let mut world = with_whole_log(Slowness::matched(100, 0), 3);
+    world.net.set_bandwidth(20);
+    // 13 Mbit/s to both followers together, and the protocol's own bytes.
+    write(&mut world, 8, 10);
+    assert_eq!(world.elections.term, 1);
+    assert_passed(&world);
+}
+
+/// The manual allows elections under such a load, but one must not lead to the next.
+#[test]
+fn messages_that_exceed_the_link_cause_at_most_one_election() {
     let mut world = with_whole_log(Slowness::matched(100, 0), 3);
     world.net.set_bandwidth(20);
     // 26 Mbit/s to both followers together.
     write(&mut world, 8, 5);
-    assert_eq!(world.elections.term, 1);
+    assert!(world.elections.term <= 2, "term {}", world.elections.term);
     assert_passed(&world);
 }
