@@ -178,7 +178,7 @@ class Client(Files):
 
     def __next__(self) -> Delivery:
         try:
-            return self._wait(self._async_client.next(), None)
+            return self.next()
         except Closed as end:
             if end.code == "closed":
                 raise StopIteration from None
@@ -186,7 +186,8 @@ class Client(Files):
 
     def next(self, timeout: float | None = None) -> Delivery:
         """Returns the next item and marks the previous one consumed. May raise `TimeoutError`."""
-        return self._wait(self._async_client.next(), timeout)
+        client = self._async_client
+        return client._next_buffered() or self._wait(client.next(), timeout)
 
     def notices(self) -> Iterator[Notice]:
         """Typing indicators, and presence changes of watched users' devices."""

@@ -287,6 +287,14 @@ class AsyncClient(Operations, AsyncFiles):
         delivery, self._last_ticket = await self._inbox.take()
         return delivery
 
+    def _next_buffered(self) -> Delivery | None:
+        """`next` for another thread. Returns None if that needs the event loop."""
+        last = self._last_ticket
+        if last is None or (taken := self._inbox.exchange(last)) is None:
+            return None
+        delivery, self._last_ticket = taken
+        return delivery
+
     async def _finish_previous(self) -> None:
         last, self._last_ticket = self._last_ticket, None
         if last is not None:

@@ -2,11 +2,16 @@
 
 An item's position is saved and acknowledged only when it and all earlier items are consumed, so
 items that were in progress during a crash are redelivered.
+
+A blocking consumer takes buffered items in its own thread, with `exchange`, and so switches threads
+once for each batch that a node pushes. It still saves each position: a crash would otherwise
+redeliver items that were consumed.
 """
 
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections import deque
 from dataclasses import dataclass
 
@@ -44,6 +49,11 @@ class Inbox:
         self.moved = asyncio.Event()
         # Set when the flow-control window is filling up, to acknowledge without delay.
         self.hurry = asyncio.Event()
+        self._loop = asyncio.get_running_loop()
+        # Keeps the event loop from discarding items, or stopping, during an `exchange`.
+        self._lock = threading.Lock()
+        # Whether `exchange` has scheduled `_announce`.
+        self._is_announcing = False
 
     def begin(self, position: Position | None) -> None:
         """Resumes from a saved position."""
@@ -51,10 +61,11 @@ class Inbox:
 
     def resume(self) -> Json:
         """The fields of `connect` that say what to push next."""
-        if len(self._buffer) >= self._window:
-            # Without a consumer, each new connection would buffer another window of items.
-            self._buffer.clear()
-            self._received = self._tickets[-1].position if self._tickets else self.done
+        with self._lock:
+            if len(self._buffer) >= self._window:
+                # Without a consumer, each new connection would buffer another window of items.
+                self._buffer.clear()
+                self._received = self._tickets[-1].position if self._tickets else self.done
         if self._received is None:
             return {}
         mark = {} if self._received.mark is None else {"mark": self._received.mark}
@@ -78,9 +89,10 @@ class Inbox:
             return
         restored = bool(ok.get("restored"))
         if restored:
-            self._buffer.clear()
-            self._tickets.clear()
-            self.done = None
+            with self._lock:
+                self._buffer.clear()
+                self._tickets.clear()
+                self.done = None
         self._received = Position(ok["head"] - 1, mark, applied)
         self._put(Skipped(ok["head"], restored, missed=ok.get("missed", 0)), self._received)
 
@@ -102,7 +114,8 @@ class Inbox:
 
     def stop(self, error: RoostError) -> None:
         """Ends the stream of items."""
-        self._error = error
+        with self._lock:
+            self._error = error
         self._wakeup.set()
 
     async def take(self) -> tuple[Delivery, Ticket]:
@@ -112,6 +125,29 @@ class Inbox:
                 raise self._error
             self._wakeup.clear()
             await self._wakeup.wait()
+        return self._issue()
+
+    def exchange(self, ticket: Ticket) -> tuple[Delivery, Ticket] | None:
+        """`finish` and `take` for the only consumer, in a thread other than the event loop's.
+
+        Returns None, and changes nothing, if that needs the event loop.
+        """
+        with self._lock:
+            if not self._buffer or self._error is not None or ticket not in self._tickets:
+                return None
+            # After a restore, the event loop removes stale replies before a position is saved.
+            if isinstance(self._buffer[0][0], Skipped):
+                return None
+            if not self._async_store.try_save(ticket.position):
+                return None
+            self.done = self._tickets.popleft().position
+            is_known = self.hurry.is_set() if self._is_urgent() else self.moved.is_set()
+            if not is_known and not self._is_announcing:
+                self._is_announcing = True
+                self._loop.call_soon_threadsafe(self._announce)
+            return self._issue()
+
+    def _issue(self) -> tuple[Delivery, Ticket]:
         delivery, position = self._buffer.popleft()
         ticket = Ticket(position)
         self._tickets.append(ticket)
@@ -124,16 +160,30 @@ class Inbox:
         # Tickets from before a restore are no longer in this queue.
         while self._tickets and self._tickets[0].done:
             position = self._tickets.popleft().position
-        if position is not None:
+        if position is None:
+            return
+        if self._async_store.in_memory:
+            await self._save(position)
+            # A consumer that never waits must not keep the connection from running.
+            await asyncio.sleep(0)
+        else:
             # Save even if the caller is cancelled.
             await asyncio.shield(asyncio.ensure_future(self._save(position)))
 
     async def _save(self, position: Position) -> None:
         await self._async_store.run(self._async_store.store.save, position)
         self.done = position
+        self._announce()
+
+    def _announce(self) -> None:
+        self._is_announcing = False
         self.moved.set()
-        if position.after - self._acknowledged >= self._window // 2:
+        if self._is_urgent():
             self.hurry.set()
+
+    def _is_urgent(self) -> bool:
+        done = self.done
+        return done is not None and done.after - self._acknowledged >= self._window // 2
 
     def to_acknowledge(self) -> int | None:
         """The sequence to acknowledge, if the consumer has advanced."""

@@ -10,6 +10,7 @@ import asyncio
 import json
 import secrets
 import sqlite3
+import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -197,22 +198,45 @@ class SqliteStore:
 
 
 class AsyncStore:
-    """Adapts a store to asyncio by running its calls in order on one worker thread."""
+    """Adapts a store to asyncio by running its calls in order on one worker thread.
+
+    Only `try_save` may be called outside the event loop.
+    """
 
     def __init__(self, store: Store) -> None:
         self.store = store
-        in_memory = isinstance(store, MemoryStore)
+        self.in_memory = isinstance(store, MemoryStore)
         self._thread = (
-            None if in_memory else ThreadPoolExecutor(1, thread_name_prefix="roost-store")
+            None if self.in_memory else ThreadPoolExecutor(1, thread_name_prefix="roost-store")
         )
+        # An application's own store may depend on the thread that calls it.
+        self._takes_any_thread = type(store) in (MemoryStore, SqliteStore)
+        self._lock = threading.Lock()
+        # The calls that were given to the worker thread, and have not returned.
+        self._running = 0
 
     async def run(self, work: Callable[P, R], *args: P.args, **kwargs: P.kwargs) -> R:
         """Calls one of the store's methods."""
         if self._thread is None:
             return work(*args, **kwargs)
-        return await asyncio.get_running_loop().run_in_executor(
-            self._thread, lambda: work(*args, **kwargs)
-        )
+
+        def call() -> R:
+            with self._lock:
+                return work(*args, **kwargs)
+
+        self._running += 1
+        try:
+            return await asyncio.get_running_loop().run_in_executor(self._thread, call)
+        finally:
+            self._running -= 1
+
+    def try_save(self, position: Position) -> bool:
+        """Saves a position in the caller's thread, unless that would overtake an earlier call."""
+        if self._running or not self._takes_any_thread:
+            return False
+        with self._lock:
+            self.store.save(position)
+        return True
 
     async def close(self) -> None:
         """Stops the thread after its pending work."""
