@@ -69,6 +69,28 @@ async fn pages_and_their_assets_are_in_the_binary() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_bundle_is_immutable_only_under_its_own_hash() {
+    let node = TestNode::start().await;
+    for path in ["/", "/chat", "/console", "/api"] {
+        let text = get(&node, path, &[]).await.text().await.unwrap();
+        let bundles: Vec<_> =
+            text.split('"').filter(|part| part.starts_with("web/bundle/")).collect();
+        assert_eq!(bundles.len(), 2, "{path}");
+        for bundle in bundles {
+            let own = get(&node, &format!("/{bundle}"), &[]).await;
+            assert!(header(own.headers(), "cache-control").ends_with("immutable"), "{bundle}");
+            let other = get(&node, &format!("/{}", bundle.replacen('.', ".other", 1)), &[]).await;
+            assert_eq!(header(other.headers(), "cache-control"), "no-store", "{bundle}");
+            assert_eq!(other.text().await.unwrap(), own.text().await.unwrap(), "{bundle}");
+        }
+    }
+    for missing in ["/web/bundle/team.js", "/web/bundle/none.hash.js"] {
+        assert_eq!(get(&node, missing, &[]).await.status(), 404, "{missing}");
+    }
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_link_signs_in_its_two_demo_users_once() {
     let node = TestNode::start().await;
     let request = Some(json!({ "page": "chat" }));

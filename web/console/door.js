@@ -7,7 +7,7 @@ import { keepTrying, obstacleOf, obstacleText } from '../shared/obstacles.js'
 import { readOptions, startSignIn } from '../shared/provider.js'
 import { failureNote, keptSessionNote, providerButtons } from '../shared/provider-parts.js'
 import { hasOpenRevocations } from '../shared/revocations.js'
-import { finishSignOut, forget, signOut } from '../shared/session.js'
+import { forget, signOut } from '../shared/session.js'
 import { keepOnlyFor } from './kept.js'
 import { copyable } from './parts.js'
 import { say } from './words.js'
@@ -132,6 +132,5 @@ export function showDoor(failure) {
   // A link works without a quorum, so the page does not wait for the options.
   onLanguage(draw)
   refresh()
-  if (ending === 'left' && !sessionEnd.aborted) finishSignOut().catch(() => {})
   keepTrying(refresh)
 }

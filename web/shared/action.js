@@ -13,7 +13,7 @@
 //   notice at the page's edge: see `action-notices.js`.
 // - The browser warns before it unloads a page with a running request. So reload after the action, not in `run`.
 //
-// A page needs `action.css`, and the modules `action.js`, `action-notices.js` and `action-words.js`.
+// A page needs `action.css`.
 
 import { openDialog } from '../../sdk/elements/dialog.js'
 import { addNotice } from './action-notices.js'

@@ -4,8 +4,9 @@
 //   ownUrl('/v1/people', node)           the same at another node
 //   OWN_NODE                             example.org/team, as in a list of `nodes`
 //
-// A module imports the SDK as `../../sdk/…`, and an `index.html` names its files as `web/…` and `sdk/…`.
+// A module imports the SDK as `../../sdk/…`, and an `index.html` names its files as `web/…`.
 
+// The bundle that has this module is in `web/bundle/`.
 /** Such as `/team`, or empty. Names in a browser's storage end with it, since two clusters may share an origin. */
 export const PREFIX = new URL('../..', import.meta.url).pathname.slice(0, -1)
 

@@ -81,16 +81,9 @@ export function onSignOut(listener) {
 /** Signs this browser out of the console and the chat. */
 export async function signOut() {
   noteSignOut()
-  // The chat's messages must go although it is closed. If its code cannot be loaded, `finishSignOut` or its next start
-  // removes them.
+  // The chat's messages must go although it is closed. A static import would put its code into the other pages too.
   const chat = import('../team/session.js').then(({ followSignOut }) => followSignOut())
   await Promise.allSettled([followSignOut(), chat])
-}
-
-/** Does the chat's part of a sign-out that had no network. */
-export async function finishSignOut() {
-  const { read } = await import('../team/stored.js')
-  if (read().session) await (await import('../team/session.js')).followSignOut()
 }
 
 /** @param {string} secret @returns {Promise<ChatSession | ConsoleSession>} */

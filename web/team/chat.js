@@ -1,5 +1,6 @@
 // The view of a person who is signed in: the chat element, under a bar that leads to the account.
 
+import '../../sdk/elements.js'
 import { el, logo } from '../shared/dom.js'
 import { live, onLanguage, tag } from '../shared/language.js'
 import { keepTrying, obstacleOf, obstacleText } from '../shared/obstacles.js'
@@ -15,6 +16,7 @@ import { peopleFinder } from './people.js'
 import { ownName, portrait } from './profile.js'
 import { renew } from './session.js'
 import { read, updateSession } from './stored.js'
+import { storePage } from './subscription.js'
 import { say } from './words.js'
 
 /** @typedef {import('../../sdk/roost.js').Roost} Roost */
@@ -83,11 +85,13 @@ export function chatView(user, device, { refused, check, leave }) {
       navigator.setAppBadge?.(unread).catch(() => {})
     }),
     client.status.subscribe(({ state, error }) => {
-      if (state === 'online')
+      if (state === 'online') {
+        storePage()
         Promise.all([refreshOptions(), renew(user)]).then(
           () => isStopped || offer.start(),
           () => {},
         )
+      }
       // The caller replaces this view, which may still be under construction.
       if (error?.code === 'unauthorized') queueMicrotask(() => isStopped || refused(error))
       else if (state === 'closed')

@@ -1,6 +1,6 @@
 // The chat's ways to the cluster: HTTP calls and the SDK's client, with the stored addresses and token.
 
-import { Roost } from '../../sdk/elements.js'
+import { Roost } from '../../sdk/roost.js'
 import { PREFIX, withOwnNode } from '../shared/address.js'
 import { browser } from '../shared/browser.js'
 import { ask, RequestError } from '../shared/nodes.js'
@@ -9,11 +9,15 @@ import { read, update } from './stored.js'
 
 export const DEVICES_PATH = '/v1/sign-in/devices'
 
+/** A link is slow if a small request takes longer than this. */
+const SLOW_MS = 400
+
 export const nodes = () => withOwnNode(read().options?.nodes ?? [])
 
 export async function refreshOptions() {
+  const began = performance.now()
   const options = await readOptions(nodes())
-  update({ options })
+  update({ options, isLinkSlow: performance.now() - began > SLOW_MS })
   return options
 }
 

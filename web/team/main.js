@@ -19,13 +19,16 @@ import {
   verify,
 } from './session.js'
 import { onChange, read } from './stored.js'
-import { installWorker } from './subscription.js'
+import { installWorker, storePage } from './subscription.js'
 import { say } from './words.js'
 
 /** @typedef {{ nodes: Node[], stop: () => void }} View */
 /** @typedef {import('./stored.js').Session} Session */
 
-/** How long a start waits to learn that the device was signed out, before it shows the stored messages. */
+/**
+ * How long a start waits to learn that the device was signed out, before it shows the stored messages. On a slow link it
+ * does not wait, since that would delay every visit by seconds.
+ */
 const VERIFY_MS = 3_000
 
 /** What is shown. Its `key` changes when another view is needed. @type {View & { key: string }} */
@@ -120,23 +123,28 @@ function show(failure) {
   }
   const door = { ended, isTaken: Boolean(isSignedIn), invitation, isCutOff, failure, check, done, leave }
   replaceView(JSON.stringify([ended, isSignedIn, location.hash]), () => doorView(door))
+  // The provider may return after this page's node has failed. An invitation leads to the chat without leaving the page.
+  if (!invitation) storePage()
 }
 
 async function start() {
   finishRevocations()
   await finishLeaving()
-  const stored = read().session
+  const { session: stored, isLinkSlow } = read()
   if (stored && hasSignedOutSince(stored)) await followSignOut()
   const signedIn = await finishSignIn('chat')
   if (signedIn) return begin(signedIn)
   const checked = check().catch(() => {})
-  if (navigator.onLine)
+  const showsChat = stored && isLive(stored) && !isHandedOver && !invitationIn(location.hash)
+  if (navigator.onLine && !(isLinkSlow && showsChat))
     await Promise.race([checked, new Promise((resolve) => setTimeout(resolve, VERIFY_MS))])
   const { session } = read()
   if (isHandedOver && !(session && isLive(session))) await takeOver('chat', await refreshOptions())
 }
 
-installWorker()
+installWorker(() => {
+  if (document.querySelector('roost-chat')?.client?.status.value.state !== 'online') location.reload()
+})
 onChange(() => show())
 browser.onChange(() => show())
 addEventListener('hashchange', ({ oldURL }) => {

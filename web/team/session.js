@@ -1,6 +1,6 @@
 // Begins, checks, renews and ends the session of the person at this browser.
 
-import { clearCache } from '../../sdk/elements.js'
+import { clearCache } from '../../sdk/hand-over.js'
 import { randomId } from '../../sdk/random.js'
 import { PREFIX } from '../shared/address.js'
 import { browser, hasSignedOutSince, noteRefusal, noteSignOut } from '../shared/browser.js'

@@ -19,6 +19,7 @@ import { record } from '../shared/record.js'
  * @property {string} attempt lets an invitation be repeated if the response was lost
  * @property {string[]} absent users who are not signed in, and whose unsent messages wait here
  * @property {import('../shared/provider.js').Options} [options] the last known
+ * @property {boolean} [isLinkSlow] as it was when the options were read
  * @property {Session} [session]
  * @property {{ user: string, device: string, erases: boolean }} [leaving] a sign-out that is not complete
  */

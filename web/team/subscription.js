@@ -28,23 +28,27 @@ const ownNotifications = new Set()
 /** The client for which this page has subscribed. @type {import('../../sdk/roost.js').Roost | undefined} */
 let subscriber
 
-/** Registers the worker, and has it store the page for use without a network. */
-export function installWorker() {
+/** @param {() => void} onIntercepted called if a proxy responds in this page's place, such as with its own sign-in */
+export function installWorker(onIntercepted) {
   if (!workers) return
   workers.addEventListener('message', ({ data, ports: [port] }) => {
     if (data?.type === 'roost-resubscribe' && subscriber?.status.value.state === 'online')
       subscribe(subscriber).then(() => port.postMessage('done'), reportError)
     if (data?.type === 'roost-notification' && data.conversation) noteClick(data)
+    if (data?.type === 'roost-intercepted') onIntercepted()
   })
   const policy = Reflect.get(self, 'trustedTypes')?.createPolicy('worker', { createScriptURL: () => SCRIPT })
   registration = workers.register(policy?.createScriptURL('') ?? SCRIPT, { scope: SCOPE }).then(
     () => workers.ready,
     () => existing(),
   )
-  const store = () => registration?.then((found) => found?.active?.postMessage('store'))
-  store()
-  // An earlier version's worker may not find this version's files.
-  workers.addEventListener('controllerchange', store)
+  // Another version's worker may have kept its copy elsewhere.
+  workers.addEventListener('controllerchange', storePage)
+}
+
+/** Has the worker update the copy from which the next visit starts. Call it when nothing urgent needs the network. */
+export function storePage() {
+  registration?.then((found) => found?.active?.postMessage('store'))
 }
 
 const existing = async () => workers?.getRegistration(SCOPE).catch(() => undefined)

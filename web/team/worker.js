@@ -1,7 +1,7 @@
-// The chat page's service worker: it shows notifications, and opens the page when its node cannot be reached.
+// The chat page's service worker: it shows notifications, and opens the page from a stored copy without asking a node.
 //
-// Modules of two versions must not be mixed. So a page comes whole from the network or whole from one stored copy, and a
-// copy counts only if no file changed while it was made.
+// The page asks for an update once it has connected, and the next visit uses that. A bundle's address has its hash, and
+// the page is stored after its files, so a copy is always whole and of one version.
 
 /** @type {any} the DOM's types and a worker's cannot be loaded together */
 const worker = self
@@ -13,92 +13,64 @@ const ROOT = new URL('../..', location.href).pathname
 const PAGE = `${ROOT}chat`
 /** The elements load this when they need it. It works with any version. */
 const PARSER = `${ROOT}sdk/vendor/markdown-it.js`
-/** The names of the copies, before the time at which each was made. */
-const PREFIX = `roost-chat${ROOT.slice(0, -1)}-`
-/** How long the node may take before the stored copy is shown. */
-const PATIENCE_MS = 4_000
-
-/** The copy from which each page is loading, by its client's ID. @type {Map<string, string>} */
-const copyOfClient = new Map()
-
-/** @param {string} path @param {string} [cacheName] */
-const stored = (path, cacheName) => caches.match(path, { cacheName, ignoreVary: true })
-
-const allCopies = async () => (await caches.keys()).filter((name) => name.replace(/\d+$/, '') === PREFIX)
-
-/** The name of the newest complete copy. */
-async function newestCopy() {
-  for (const name of (await allCopies()).reverse()) if (await stored(PAGE, name)) return name
-  return undefined
-}
-
-/** The page's policy changes with the cluster's nodes. @param {Response | undefined} response */
-const versionOf = (response) =>
-  ['etag', 'content-security-policy'].map((name) => response?.headers.get(name)).join()
+const COPY = `roost-chat${ROOT}`
+/** After this time, a copy is updated although its page has not asked: an outdated one may be unable to connect. */
+const UPDATE_AFTER_MS = 10_000
 
 /** @param {string} path */
-async function download(path) {
-  const response = await fetch(path, { cache: 'no-cache', redirect: 'error' })
-  if (!response.ok) throw new Error(`${path} returned ${response.status}`)
-  // An unread body would hold one of the few connections.
-  return new Response(await response.blob(), response)
+const stored = (path) => caches.match(path, { cacheName: COPY, ignoreVary: true }).catch(() => undefined)
+
+/** @param {Cache} copy @param {string} path */
+async function storeFile(copy, path) {
+  const response = await fetch(path, { redirect: 'error' })
+  // A node of another version sends its own bundle, and forbids storing it.
+  if (!response.ok || response.headers.get('cache-control')?.includes('no-store'))
+    throw new Error(`${path} cannot be stored`)
+  await copy.put(path, response)
 }
 
-/** Stores the page and the files that it names, unless the newest copy has them. */
+/** The copy would hide a proxy's own sign-in for ever. @param {Cache} copy */
+async function giveWay(copy) {
+  if (!(await copy.delete(PAGE, { ignoreVary: true }))) return
+  for (const page of await worker.clients.matchAll()) page.postMessage({ type: 'roost-intercepted' })
+}
+
 async function storeCopy() {
-  const page = await download(PAGE)
-  const named = [...(await page.clone().text()).matchAll(/ (?:href|src)="([^"]+)"/g)].map(
-    ([, path]) => ROOT + path,
-  )
-  const paths = [...new Set(named), PARSER]
-  const files = [...(await Promise.all(paths.map(download))), page]
-  // The page comes last, and marks the copy as complete.
-  paths.push(PAGE)
-  /** @param {(path: string) => Promise<Response | undefined>} get */
-  const isSameAs = async (get) =>
-    (await Promise.all(paths.map(get))).every((other, at) => versionOf(other) === versionOf(files[at]))
-  const newest = await newestCopy()
-  if (newest && (await isSameAs((path) => stored(path, newest)))) return
-  if (!(await isSameAs(download))) return
-  const name = PREFIX + Date.now()
-  const copy = await caches.open(name)
-  for (const [at, path] of paths.entries()) await copy.put(path, files[at])
-  const inUse = [name, ...copyOfClient.values()]
-  for (const old of await allCopies()) if (!inUse.includes(old)) await caches.delete(old)
+  const copy = await caches.open(COPY)
+  const page = await fetch(PAGE, { cache: 'no-cache', redirect: 'manual' })
+  if (!page.ok && page.type !== 'opaqueredirect' && ![401, 403].includes(page.status)) return
+  const html = await page.clone().text()
+  if (!html.includes('"web/bundle/')) return giveWay(copy)
+  const paths = [...html.matchAll(/"(web\/[^"]+)"/g)].map(([, path]) => ROOT + path).concat(PARSER)
+  if (html !== (await (await stored(PAGE))?.text())) await Promise.all(paths.map((it) => storeFile(copy, it)))
+  // Also if it is unchanged: its Content-Security-Policy changes with the cluster's nodes.
+  await copy.put(PAGE, page)
+  for (const old of await copy.keys())
+    if (![PAGE, ...paths].includes(new URL(old.url).pathname)) await copy.delete(old)
+  // Version 0.1.5 named each copy by its time.
+  for (const name of await caches.keys())
+    if (name !== COPY && name.replace(/-\d+$/, '/') === COPY) await caches.delete(name)
 }
 
-/** @param {Request} request @param {string} client */
-async function openPage(request, client) {
-  const fetched = fetch(request)
-  const answer = fetched.then(
-    (response) => (response.status < 500 ? response : undefined),
-    () => undefined,
-  )
-  const response = await Promise.race([answer, new Promise((resolve) => setTimeout(resolve, PATIENCE_MS))])
-  const copy = !response && (await newestCopy())
-  if (!copy) return fetched
-  copyOfClient.set(client, copy)
-  return stored(PAGE, copy)
-}
-
-/** One copy is made at a time. */
+/** The latest update. One runs at a time, and the next repeats a failure. */
 let storing = Promise.resolve()
+const update = () => (storing = storing.then(storeCopy).catch(() => {}))
+
+async function updateUnlessAsked() {
+  const before = storing
+  await new Promise((resolve) => setTimeout(resolve, UPDATE_AFTER_MS))
+  if (storing === before) await update()
+}
 
 worker.addEventListener('message', (/** @type {any} */ event) => {
-  if (event.data !== 'store') return
-  // The next visit tries again.
-  storing = storing.then(storeCopy).catch(() => {})
-  event.waitUntil(storing)
+  if (event.data === 'store') event.waitUntil(update())
 })
 
 worker.addEventListener('fetch', (/** @type {any} */ event) => {
   const { request } = event
   const { origin, pathname } = new URL(request.url)
   if (origin !== location.origin || request.method !== 'GET') return
-  const copy = copyOfClient.get(event.clientId)
-  if (request.mode === 'navigate') {
-    if (pathname === PAGE) event.respondWith(openPage(request, event.resultingClientId))
-  } else if (copy && ['web/', 'sdk/'].some((folder) => pathname.startsWith(ROOT + folder)))
-    event.respondWith(stored(pathname, copy).then((response) => response ?? Response.error()))
-  else if (pathname === PARSER) event.respondWith(fetch(request).catch(() => stored(PARSER)))
+  if (pathname === PAGE) event.waitUntil(updateUnlessAsked())
+  if (pathname === PAGE || pathname === PARSER || pathname.startsWith(`${ROOT}web/`))
+    event.respondWith(stored(pathname).then((response) => response ?? fetch(request)))
 })

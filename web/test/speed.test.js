@@ -1,13 +1,13 @@
 // Measures the pages' first paint and the scrolling of long lists, in real Chromium.
 //
-// Times are printed, never asserted. The test checks their causes: modules are preloaded, and long lists render only
+// Times are printed, never asserted. The test checks their causes: a page has two files, and long lists render only
 // the rows near the viewport and leave no gap. With ROOST_TEST_ALL=1, ROOST_LONG=1 runs the benchmark that
 // docs/internals/feature-costs.md quotes, which uses a very large account and takes some minutes.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { before, test } from 'node:test'
-import { ALL, errorsOf, nightly, setUp, until, visit } from './support.js'
+import { ALL, errorsOf, nightly, PLAIN, setUp, until, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Locator} Locator */
 
@@ -30,28 +30,27 @@ before(async () => {
   conversation = await fill(session.people.map(({ user }) => user))
 })
 
-test('a page asks for all of its modules at once', async () => {
+test('a page has one script and one style sheet, and asks for them only once', async () => {
   for (const path of ['/', '/chat', '/console', '/api']) {
     const paints = []
     for (let visits = 0; visits < VISITS; visits++) {
-      const page = await visit(browser, `http://${nodes.addresses[0]}${path}`)
-      const { named, loaded, paint } = await page.evaluate(async () => {
-        const links = /** @type {NodeListOf<HTMLLinkElement>} */ (
-          document.querySelectorAll('link[rel=modulepreload]')
-        )
-        const names = performance.getEntriesByType('resource').map(({ name }) => name)
+      // As on plain HTTP, only the browser's cache helps.
+      const page = await visit(browser, `http://${nodes.addresses[0].replace('127.0.0.1', PLAIN)}${path}`)
+      const paint = await page.evaluate(async () => {
         /** @type {PerformanceEntryList} */
         const [first] = await new Promise((resolve) => {
           const observer = new PerformanceObserver((list) => resolve(list.getEntries()))
           observer.observe({ type: 'paint', buffered: true })
         })
-        return {
-          named: [...links].map(({ href }) => href),
-          loaded: names.filter((name) => /(?<!\/(main|start))\.js$/.test(name)),
-          paint: first.startTime,
-        }
+        return first.startTime
       })
-      assert.deepEqual([...new Set(loaded)].sort(), named.sort())
+      await page.reload()
+      const transferred = await page.evaluate(() =>
+        /** @type {PerformanceResourceTiming[]} */ (performance.getEntriesByType('resource'))
+          .filter(({ name }) => /\.(js|css)$/.test(name))
+          .map(({ transferSize }) => transferSize),
+      )
+      assert.deepEqual(transferred, [0, 0], path)
       paints.push(paint)
       await page.close()
     }

@@ -118,7 +118,6 @@ export async function visit(browser, url, options) {
     'addEventListener("error", ({ error, message }) => error || console.error(message))',
   )
   await page.goto(url)
-  // A page starts its scripts only after its first paint.
   await page.locator('main > *').first().waitFor({ state: 'attached' })
   return page
 }

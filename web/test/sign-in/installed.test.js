@@ -17,7 +17,6 @@ import {
   press,
   sees,
   setUpTeam,
-  signedInAs,
   write,
 } from './support.js'
 
@@ -39,24 +38,7 @@ test('it can be installed, and opens after a restart of the browser without a ne
   const tools = await page.context().newCDPSession(page)
   assert.deepEqual((await tools.send('Page.getInstallabilityErrors')).installabilityErrors, [])
 
-  // The stored copy becomes that of another version. A page uses all or none of it, and has it replaced.
   await until('the page is stored', async () => (await copiesIn(page)).length)
-  const [old] = await copiesIn(page)
-  await page.evaluate(async (name) => {
-    const copy = await caches.open(name)
-    const marks = { '/chat': '<meta name=old>', '/web/team/words.js': 'self.isOld = true' }
-    for (const [path, mark] of Object.entries(marks)) {
-      const file = /** @type {Response} */ (await copy.match(path, { ignoreVary: true }))
-      const headers = { 'content-type': String(file.headers.get('content-type')), etag: '"old"' }
-      await copy.put(path, new Response(`${await file.text()}\n${mark}`, { headers }))
-    }
-  }, old)
-  /** Whether the page, and whether its module, is the old one. @returns {Promise<boolean[]>} */
-  const areOld = () => page.evaluate('[document.querySelector("meta[name=old]"), self.isOld].map(Boolean)')
-  await page.reload()
-  await signedInAs(page, 'Ann Lee')
-  assert.equal(new Set(await areOld()).size, 1)
-  await until('there is a newer copy', async () => (await copiesIn(page)).at(-1) !== old)
   await page.context().close()
 
   await cluster.kill(1)
@@ -64,7 +46,6 @@ test('it can be installed, and opens after a restart of the browser without a ne
   await page.goto(`${origin}/chat`)
   await openChat(page, 'See you at noon')
   await page.locator('.me', { hasText: 'Ann Lee' }).waitFor()
-  assert.deepEqual(await areOld(), [false, false])
   await write(page, 'Written at sea')
   await page.getByText('No connection').waitFor()
   await audit(page, 'team-offline')

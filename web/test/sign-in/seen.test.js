@@ -186,12 +186,13 @@ test('a sign-out from elsewhere deletes the history, also if the page is closed 
     await sees(page, 'the new salaries')
     await until('it is stored', () => stores(page, 'salaries'))
     if (user !== 'open') await page.goto(`${origin}/api`)
-    if (user === 'expired')
-      await page.evaluate(() => {
-        const stored = JSON.parse(localStorage['roost-team-1'])
-        stored.session.expires_at_ms = 0
-        localStorage['roost-team-1'] = JSON.stringify(stored)
-      })
+    await page.evaluate((isExpired) => {
+      const stored = JSON.parse(localStorage['roost-team-1'])
+      if (isExpired) stored.session.expires_at_ms = 0
+      // Only a live session on a slow link is shown unchecked, and a busy machine looks like such a link.
+      stored.isLinkSlow = isExpired
+      localStorage['roost-team-1'] = JSON.stringify(stored)
+    }, user === 'expired')
     await cluster.call('POST', `/v1/users/${user}/sign-out`)
     await page.addInitScript(
       `new MutationObserver(() => { if (document.querySelector('roost-chat')) self.hasShownChat = true })

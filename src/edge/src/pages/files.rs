@@ -41,6 +41,11 @@ struct Team;
 #[folder = "../../web/shared"]
 struct Shared;
 
+/// Each page's script and style sheet, which `web/build-bundles.js` generates from the directories above.
+#[derive(Embed)]
+#[folder = "../../web/bundle"]
+struct PageBundles;
+
 /// The JavaScript SDK, as it is published.
 #[derive(Embed)]
 #[folder = "../../sdk/js/src"]
@@ -89,6 +94,7 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
         .route("/chat", page("team/index.html"))
         .route("/console", page("console/index.html"))
         .route("/api", page("api/index.html"))
+        .route("/web/bundle/{name}", get(serve_bundle))
         .route("/web/{*path}", get(web))
         .route("/sdk/{*path}", get(sdk))
 }
@@ -107,9 +113,29 @@ async fn serve_web(context: &Context, path: &str, headers: &HeaderMap) -> Respon
     response
 }
 
+/// Serves `chat.js` as `chat.HASH.js`. During a rolling upgrade, a page of one version may ask a node of another. It
+/// gets this node's file, so that it still opens, but nothing may store that file under the other version's hash.
+async fn serve_bundle(Path(name): Path<String>, headers: HeaderMap) -> Response {
+    let parts: Vec<&str> = name.split('.').collect();
+    let [stem, hash, extension] = parts[..] else { return no_such_route().await.into_response() };
+    let path = format!("{stem}.{extension}");
+    let file = PageBundles::get(&path);
+    let is_requested_version = file.as_ref().is_some_and(|file| hash_of(file) == hash);
+    let control =
+        if is_requested_version { "public, max-age=31536000, immutable" } else { "no-store" };
+    let mut response = serve_file(&path, file, &headers).await;
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static(control));
+    response
+}
+
+/// Identifies a file's content, in its `ETag` and in a bundle's address. `web/build-bundles.js` computes the same.
+fn hash_of(file: &EmbeddedFile) -> String {
+    URL_SAFE_NO_PAD.encode(&file.metadata.sha256_hash()[..15])
+}
+
 async fn serve_file(path: &str, file: Option<EmbeddedFile>, headers: &HeaderMap) -> Response {
     let Some(file) = file else { return no_such_route().await.into_response() };
-    let tag = format!("\"{}\"", URL_SAFE_NO_PAD.encode(&file.metadata.sha256_hash()[..15]));
+    let tag = format!("\"{}\"", hash_of(&file));
     let is_cached = headers
         .get(IF_NONE_MATCH)
         .and_then(|tags| tags.to_str().ok())
