@@ -44,6 +44,8 @@ for (const [page, maxBytes] of Object.entries(MAX_BYTES)) {
       absWorkingDir: import.meta.dirname,
       entryPoints: [`${page}/main.${extension}`],
       plugins: [sdk, compactStyles],
+      // A `tsconfig.json` would apply to a module or not, depending on which of its imports is resolved first.
+      tsconfigRaw: {},
     })
     const text = `/* ${NOTICE} */\n${outputFiles[0].text}`
     writeOrCheck(`bundle/${page}.${extension}`, text)
