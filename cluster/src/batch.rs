@@ -3,6 +3,8 @@
 //! An entry costs about the same whatever it holds, so batches are spaced evenly over the measured commit time. Their
 //! number follows the delay of links and disks: without any, one batch waits for the other. With nothing in flight, a
 //! batch is sent at once. [Deferred](crate::deferral) items may wait longer, but delay no others.
+//!
+//! An entry crosses a link in one piece, and heartbeats wait behind it. So batches become small while a backlog grows.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -25,6 +27,10 @@ const DEFERRED_SPACING: Duration = Duration::from_millis(10);
 const YIELDS: usize = 4;
 /// The limit on bytes and references in flight, in full batches.
 const FULL_BATCHES: usize = 4;
+/// A commit that takes this many times the expected latency shows a backlog.
+const BACKLOG_LATENCIES: u32 = 3;
+/// The limit on a batch's bytes during a backlog.
+const BACKLOG_BYTES: usize = 32 * 1024;
 /// Members that one batch adds. Their records are in memory at once, and are far larger than their references.
 const MAX_JOINING: usize = 4_000;
 /// Adding a member is about as much work as this many references.
@@ -154,13 +160,15 @@ pub(crate) struct Batches<T> {
     /// Whether the newest batch was full, so that waiting would not enlarge the next.
     was_full: bool,
     spacing: Duration,
+    /// No item joins a batch beyond these bytes.
+    max_bytes: usize,
     timing: Timing,
 }
 
 impl<T> Batches<T> {
     pub(crate) fn of(queue: mpsc::Receiver<T>, timing: Timing) -> Self {
         let (waiting, in_flight, was_full, spacing) = Default::default();
-        Self { queue, waiting, in_flight, was_full, spacing, timing }
+        Self { queue, waiting, in_flight, was_full, spacing, max_bytes: TARGET_BATCH_BYTES, timing }
     }
 
     /// Whether the window has space for another batch.
@@ -202,7 +210,7 @@ impl<T> Batches<T> {
             Vec::with_capacity(MAX_BATCH_COMMANDS.min(self.waiting.len() + self.queue.len()));
         while let Some(item) = self.waiting.pop_front().or_else(|| self.queue.try_recv().ok()) {
             let combined = size.plus(size_of(&item));
-            if !items.is_empty() && !combined.fits() {
+            if !items.is_empty() && (!combined.fits() || combined.bytes > self.max_bytes) {
                 self.waiting.push_front(item);
                 break;
             }
@@ -233,6 +241,11 @@ impl<T> Batches<T> {
     /// Removes the oldest batch from the window once it completes. From now on, this many batches share its commit time.
     pub(crate) fn done(&mut self, batches_per_round: u32) {
         if let Some(sent) = self.in_flight.pop_front().filter(|sent| !sent.is_deferred) {
+            let latency = self.timing.latency().max(Timing::DEFAULT_LATENCY);
+            self.max_bytes = match sent.at.elapsed() > BACKLOG_LATENCIES * latency {
+                true => BACKLOG_BYTES,
+                false => TARGET_BATCH_BYTES.min(self.max_bytes + sent.size.bytes),
+            };
             // Cap the sample, so that a stall or an election does not inflate the spacing.
             let commit_time = sent.at.elapsed().min(2 * self.timing.latency());
             let spacing = MAX_SHALLOW_SPACING.min(commit_time / batches_per_round.max(1));
@@ -271,6 +284,18 @@ mod tests {
         assert_eq!(batches.next(bytes, |_| None).await.unwrap().0, [1]);
         assert!(batches.next(bytes, |_| None).await.is_none());
         assert_eq!(began.elapsed(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn batches_are_small_during_a_backlog_and_grow_again_after_it() {
+        let ((sender, mut batches), mut counts) = (queue(), Vec::new());
+        (0..200).for_each(|_| sender.try_send(BACKLOG_BYTES).unwrap());
+        for commit_ms in [300, 300, 1, 1, 1, 1] {
+            counts.push(batches.next(bytes, |_| None).await.unwrap().0.len());
+            tokio::time::sleep(Duration::from_millis(commit_ms)).await;
+            batches.done(1);
+        }
+        assert_eq!(counts, [TARGET_BATCH_BYTES / BACKLOG_BYTES, 1, 1, 2, 4, 8]);
     }
 
     #[tokio::test(start_paused = true)]

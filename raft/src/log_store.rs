@@ -30,8 +30,9 @@ use crate::timeline::{Step, Timeline};
 use crate::types::{Entry, LogId, Membership, Proposal, TypeConfig, Vote, log_id, position};
 use crate::wire;
 
-/// Bytes of entries that one read for replication gathers.
-const READ_CHUNK_BYTES: usize = 1024 * 1024;
+/// Bytes of entries that one read for replication gathers. Their acknowledgement renews the leader's lease from the time
+/// of the read, so they must cross a narrow link well within the lease.
+const READ_CHUNK_BYTES: usize = 64 * 1024;
 
 /// Poll interval while the log's write queue is full.
 const CONGESTION_POLL: Duration = Duration::from_millis(2);

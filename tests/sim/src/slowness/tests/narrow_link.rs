@@ -65,22 +65,15 @@ fn followers_catch_up_without_starving_heartbeats() {
 }
 
 #[test]
-fn messages_that_take_most_of_the_link_cause_no_election() {
-    let mut world = with_whole_log(Slowness::matched(100, 0), 3);
-    world.net.set_bandwidth(20);
-    // 13 Mbit/s to both followers together, and the protocol's own bytes.
-    write(&mut world, 8, 10);
-    assert_eq!(world.elections.term, 1);
-    assert_passed(&world);
-}
-
-/// The manual allows elections under such a load, but one must not lead to the next.
-#[test]
-fn messages_that_exceed_the_link_cause_at_most_one_election() {
-    let mut world = with_whole_log(Slowness::matched(100, 0), 3);
-    world.net.set_bandwidth(20);
-    // 26 Mbit/s to both followers together.
-    write(&mut world, 8, 5);
-    assert!(world.elections.term <= 2, "term {}", world.elections.term);
-    assert_passed(&world);
+fn messages_that_fill_the_link_cause_no_election() {
+    // The first needs two thirds of its link for both followers together, and the others 1.3 to 1.6 times theirs.
+    for case @ (round_trip_ms, megabits, kib, interval_ms) in
+        [(100, 20, 8, 10), (100, 20, 8, 5), (100, 20, 30, 15), (100, 4, 8, 20)]
+    {
+        let mut world = with_whole_log(Slowness::matched(round_trip_ms, 0), 3);
+        world.net.set_bandwidth(megabits);
+        write(&mut world, kib, interval_ms);
+        assert_eq!(world.elections.term, 1, "{case:?}");
+        assert_passed(&world);
+    }
 }
