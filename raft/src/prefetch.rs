@@ -1,9 +1,10 @@
 //! Makes the store's reads from the disk on many threads, so that they overlap.
 
-use std::io;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use std::{fs, io};
 
 use futures_util::TryStreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -28,17 +29,31 @@ const MAX_ROUNDS: usize = 6;
 /// Bytes of entries that are read ahead of the one that waits.
 const LOOKAHEAD_BYTES: usize = 256 * 1024;
 
+thread_local! {
+    /// The file in which Linux describes this thread.
+    static STAT_FILE: Option<PathBuf> =
+        fs::canonicalize("/proc/thread-self").ok().map(|folder| folder.join("stat"));
+}
+
+/// Whether the thread that this file describes is running, or only waits for a CPU.
+fn is_runnable(stat_file: &Path) -> bool {
+    // The state follows the thread's name, which is in parentheses.
+    let has_state = |stat: String| stat.rsplit_once(") ").is_some_and(|it| it.1.starts_with('R'));
+    fs::read_to_string(stat_file).is_ok_and(has_state)
+}
+
 /// Makes these reads, whose results the store keeps in memory. It begins on one thread, and adds more while the reads
-/// are slow: if the page cache has them, threads cost more CPU time and memory than they save.
+/// wait for the disk: if the page cache has them, or the CPUs are busy, threads cost more time and memory than they save.
 ///
 /// # Errors
 /// The runtime shut down.
 pub async fn read_all(store: &Arc<Store>, reads: Vec<ColdRead>) -> io::Result<()> {
-    let (count, shared) = (reads.len(), Arc::new((reads, AtomicUsize::new(0))));
+    let (count, shared) = (reads.len(), Arc::new((reads, AtomicUsize::new(0), OnceLock::new())));
     let start_thread = || {
         let (store, shared) = (Arc::clone(store), Arc::clone(&shared));
         host::run_blocking(move || {
-            let (reads, next) = &*shared;
+            let (reads, next, first_stat_file) = &*shared;
+            first_stat_file.get_or_init(|| STAT_FILE.with(Clone::clone));
             while let Some(read) = reads.get(next.fetch_add(1, Ordering::Relaxed)) {
                 store.prefetch(read);
             }
@@ -53,7 +68,8 @@ pub async fn read_all(store: &Arc<Store>, reads: Vec<ColdRead>) -> io::Result<()
             break;
         }
         let before = std::mem::replace(&mut begun, shared.1.load(Ordering::Relaxed));
-        if begun > 0 && begun - before < threads.len() * CACHED_READS {
+        let is_slow = begun > 0 && begun - before < threads.len() * CACHED_READS;
+        if is_slow && !shared.2.get().and_then(Option::as_deref).is_some_and(is_runnable) {
             let more = (threads.len() * (GROWTH - 1)).min(count.saturating_sub(begun));
             threads.extend((0..more).take(max_threads - threads.len()).map(|_| start_thread()));
         }
@@ -89,4 +105,28 @@ pub(crate) async fn for_entry(
         (reads, upcoming) = host::run_blocking(move || list(upcoming)).await?;
     }
     Ok(())
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::sync::mpsc;
+    use std::thread;
+
+    use super::*;
+
+    #[test]
+    fn a_thread_that_computes_is_runnable_and_one_that_waits_is_not() {
+        let own = || STAT_FILE.with(Clone::clone).unwrap();
+        assert!(is_runnable(&own()));
+        let ((name, named), (release, released)) = (mpsc::channel(), mpsc::channel::<()>());
+        let wait = move || (name.send(own()), released.recv());
+        thread::Builder::new().name("a) R".to_owned()).spawn(wait).unwrap();
+        let waiting = named.recv().unwrap();
+        let is_seen_waiting = |_| {
+            thread::sleep(CHECK_INTERVAL);
+            !is_runnable(&waiting)
+        };
+        assert!((0..30_000).any(is_seen_waiting));
+        release.send(()).unwrap();
+    }
 }

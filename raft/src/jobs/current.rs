@@ -73,6 +73,14 @@ impl Entry {
         if injected.is_some() { Poll::Pending } else { Poll::Ready(()) }
     }
 
+    /// Like [`Jobs::sleep`]. The job's declared interval ends at a shared tick.
+    async fn sleep(&self, interval: Duration, idle_interval: Duration) {
+        if self.jobs.finds_work(interval, idle_interval).await {
+            let is_declared = self.job.interval == Some(interval);
+            sleep(if is_declared { self.jobs.pause_to_tick(interval) } else { interval }).await;
+        }
+    }
+
     async fn changed(&self) {
         if let Some(changes) = &mut *self.changes.lock().await
             && changes.changed().await.is_ok()
@@ -142,7 +150,7 @@ fn wait(interval: Duration, may_sleep: bool) -> BoxFuture<'static, bool> {
                 () = entry.jobs.stopped(), if entry.job.finishes_step => {}
                 () = until(&entry.jobs.shared.leads, false), if entry.job.needs_leader => {}
                 () = entry.changed() => {}
-                () = entry.jobs.sleep(interval, idle_interval) => {}
+                () = entry.sleep(interval, idle_interval) => {}
             }
         })
         .await;

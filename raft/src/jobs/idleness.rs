@@ -42,10 +42,15 @@ impl Jobs {
 
     /// Sleeps for `interval`. On an idle node, it first waits for work, and returns if `idle_interval` passes without any.
     pub async fn sleep(&self, interval: Duration, idle_interval: Duration) {
-        let is_asleep = idle_interval > interval && self.is_idle();
-        if !is_asleep || timeout(idle_interval, self.awake()).await.is_ok() {
+        if self.finds_work(interval, idle_interval).await {
             sleep(interval).await;
         }
+    }
+
+    /// The first part of [`Self::sleep`]. Returns whether the second follows.
+    pub(super) async fn finds_work(&self, interval: Duration, idle_interval: Duration) -> bool {
+        let is_asleep = idle_interval > interval && self.is_idle();
+        !is_asleep || timeout(idle_interval, self.awake()).await.is_ok()
     }
 
     /// Declares the node idle whenever it has had no work, and `is_settled`.

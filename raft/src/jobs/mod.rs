@@ -8,6 +8,7 @@ mod health;
 mod idleness;
 #[cfg(test)]
 mod tests;
+mod ticks;
 
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering;
@@ -124,6 +125,8 @@ struct Shared {
     leads: watch::Sender<bool>,
     idleness: idleness::Idleness,
     fatal: OnceLock<String>,
+    /// The time from which [shared ticks](ticks) are counted.
+    first_tick: OnceLock<Instant>,
 }
 
 impl std::fmt::Debug for Jobs {
@@ -158,6 +161,7 @@ impl Jobs {
 
     /// Supervises a thread through its steps. Unless the job is critical, the thread restarts its own work.
     pub fn watch_thread(&self, job: Job, activity: Activity) {
+        let job = Job { interval: Some(THREAD_POLL), ..job };
         self.spawn(job.when_idle(IDLE_THREAD_POLL), activity, |activity| {
             follow_thread(activity).boxed()
         });
@@ -278,7 +282,7 @@ async fn supervise(entry: Arc<Entry>, mut body: Box<dyn Body>) -> Option<()> {
 
 /// Mirrors the thread's steps and panics.
 async fn follow_thread(activity: &Activity) {
-    while tick_or_sleep(THREAD_POLL).await {
+    while tick().await {
         let step = activity.pending();
         while step.is_some() && activity.pending() == step {
             sleep(THREAD_POLL).await;

@@ -154,3 +154,22 @@ async fn a_job_sleeps_while_the_node_is_idle_and_resumes_with_its_work() {
     sleep(6 * SECOND).await;
     assert!(jobs.is_idle());
 }
+
+#[tokio::test(start_paused = true)]
+async fn jobs_share_their_ticks_whenever_they_start_and_however_long_they_work() {
+    let (jobs, began, times) = (Jobs::default(), Instant::now(), Arc::new(Mutex::new(Vec::new())));
+    for seconds in [1, 1, 2, 5] {
+        jobs.spawn(Job::every("a", seconds * SECOND), times.clone(), |times| {
+            Box::pin(async {
+                while tick().await {
+                    times.lock().push(Instant::now());
+                    sleep(SECOND / 7).await;
+                }
+            })
+        });
+        sleep(SECOND / 10).await;
+    }
+    sleep(20 * SECOND).await;
+    assert_eq!(times.lock().len(), 20 + 20 + 10 + 4);
+    assert!(times.lock().iter().all(|at| (*at - began).subsec_nanos() == 0));
+}

@@ -69,6 +69,11 @@ impl Gate {
         self.handshakes.is_over_half_full()
     }
 
+    /// How many sessions are open.
+    pub(crate) fn open_sessions(&self) -> usize {
+        self.sessions.in_use()
+    }
+
     /// Waits until all slots are released.
     pub(crate) async fn all_gone(&self) {
         let all = [&self.handshakes, &self.accepted, &self.http, &self.websockets, &self.sessions];

@@ -115,6 +115,11 @@ impl SlotPool {
         self.0.free.available_permits() == 0
     }
 
+    /// How many slots are taken.
+    pub(crate) fn in_use(&self) -> usize {
+        self.0.all.saturating_sub(self.0.free.available_permits())
+    }
+
     /// Whether more than half of the slots are taken.
     pub(crate) fn is_over_half_full(&self) -> bool {
         self.0.free.available_permits() * 2 < self.0.all

@@ -118,8 +118,8 @@ impl<L: Link> Driver<L> {
         let now = Instant::now();
         let deadlines = Deadlines {
             alarm: now + options.connect_timeout,
-            queue_poll: now + options.poll_interval,
-            probe: now + options.keep_alive,
+            queue_poll: clock::next_tick(&context, now, options.poll_interval),
+            probe: clock::next_tick(&context, now, options.keep_alive),
             idle: L::NEEDS_KEEP_ALIVE.then_some(now + options.idle_timeout),
             write: None,
             release: None,

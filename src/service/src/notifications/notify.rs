@@ -127,7 +127,9 @@ impl Reading {
         let mut has_more = false;
         if !self.grace.is_full() && self.small.seq <= tail {
             let (scanner, from) = (scanner()?, self.small.clone());
-            let scanned = service.reads.view(move |view| scanner.small(view, from)).await?;
+            let events = tail + 1 - from.seq;
+            let scanned =
+                service.reads.look_up(events, move |it| scanner.small(it, from.clone())).await?;
             self.small = scanned.next.clone();
             self.large.add(&scanned.skipped);
             self.take(to, scanned, badges).await?;

@@ -193,7 +193,8 @@ impl Policy<'_> {
                 let (id, now_ms) =
                     (conversation_id(&edit.conversation)?, service.cluster.unix_ms());
                 let preconditions = vec![Ground::Writer(id.clone())];
-                let why = service.reads.view(move |view| view.why_not_write(&user, &id, now_ms));
+                let why =
+                    service.reads.look_up(1, move |view| view.why_not_write(&user, &id, now_ms));
                 why.await?.map_or(Ok(preconditions), |why| Err(submit_error(&why.into())))
             }
             Self::PushToken(request) => {
@@ -238,14 +239,14 @@ async fn authorize_recipients(
     let (audience, what) =
         if is_direct { (policies.direct, "write to") } else { (policies.add, "add") };
     let others = user_ids(others)?;
-    let allowed = service.reads.view(move |view| {
+    let allowed = service.reads.look_up(others.len() as u64, move |view| {
         let mut preconditions = Vec::new();
-        for other in others.into_iter().filter(|other| *other != user && audience != Whom::Anyone) {
+        for other in others.iter().filter(|other| **other != user && audience != Whom::Anyone) {
             // An existing conversation may continue.
-            let direct_id = if is_direct { view.direct(&user, &other)? } else { None };
+            let direct_id = if is_direct { view.direct(&user, other)? } else { None };
             let ground = match direct_id {
-                Some(id) => Some(Ground::Shared(other, id)),
-                None => precondition(view, &user, audience, &other)?,
+                Some(id) => Some(Ground::Shared(other.clone(), id)),
+                None => precondition(view, &user, audience, other)?,
             };
             let Some(ground) = ground else { return Ok(None) };
             preconditions.push(ground);

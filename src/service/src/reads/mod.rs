@@ -37,6 +37,9 @@ use crate::usage;
 /// How long a query waits while sled is rebuilt. After that, the client is told to retry, perhaps at another node.
 const MAX_REBUILD_WAIT: Duration = Duration::from_secs(2);
 
+/// A query about this many things, such as users or events, is short enough for the event loop.
+const FEW: u64 = 4;
+
 /// Reads for clients; cheap to clone.
 #[derive(Clone)]
 pub struct Reads {
@@ -106,6 +109,20 @@ impl Reads {
         read: impl FnOnce(&View<'_>) -> Result<T, Fault>,
     ) -> Result<T, ErrorBody> {
         outcome(self.cluster.store().try_view(read))
+    }
+
+    /// Like [`Self::view`], for a query about `count` things. If they are few and in memory, it stays on this thread.
+    pub async fn look_up<T: Send + 'static>(
+        &self,
+        count: u64,
+        query: impl Fn(&View<'_>) -> Result<T, Fault> + Send + 'static,
+    ) -> Result<T, ErrorBody> {
+        if count <= FEW
+            && let Some(found) = self.cluster.store().view_if_cached(|view| query(view).map(Some))
+        {
+            return Ok(found);
+        }
+        self.view(query).await
     }
 
     /// Makes a query on a thread that may block. It waits out a short rebuild of the store.

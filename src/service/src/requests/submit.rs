@@ -458,7 +458,7 @@ impl Service {
     async fn is_retry(&self, user: &UserId, row: &Row<'_>) -> Result<bool, ErrorBody> {
         let Some(id) = row.client_id else { return Ok(false) };
         let (user, id, clock_ms) = (user.clone(), client_id(id)?, self.cluster.unix_ms());
-        self.reads.view(move |view| view.remembers(&user, &id, clock_ms)).await
+        self.reads.look_up(1, move |view| view.remembers(&user, &id, clock_ms)).await
     }
 }
 

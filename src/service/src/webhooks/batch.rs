@@ -50,7 +50,7 @@ impl Source {
         matches!(self, Self::Feed(_))
     }
 
-    fn owner(&self) -> UserId {
+    pub(super) fn owner(&self) -> UserId {
         match self {
             Self::Feed(_) => UserId::feed(),
             Self::Queue { user, .. } => user.clone(),

@@ -261,8 +261,10 @@ impl DeliveryStep<'_> {
     async fn read(&self, after: u64, last: u64, filter: Filter) -> Option<Batch> {
         let (service, source) = (self.to.service, self.source.clone());
         let (now_ms, max) = (service.cluster.unix_ms(), self.max_events());
-        let read =
-            service.reads.view(move |view| batch(view, &source, after, last, max, &filter, now_ms));
+        let tail = service.reads.queue_bounds(&source.owner()).map_or(last, |bounds| bounds.tail);
+        let read = service.reads.look_up(last.min(tail).saturating_sub(after), move |view| {
+            batch(view, &source, after, last, max, &filter, now_ms)
+        });
         read.await.ok()
     }
 

@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use roost_protocol::CloseCode;
 use roost_storage::planted::{self, Bug};
+use tokio::time::Instant;
 
 use super::{Driver, TOO_SLOW};
+use crate::Context;
 use crate::listeners::transport::{CloseReason, Link};
 use crate::session::event::Event;
 use crate::session::machine::Held;
@@ -17,6 +19,15 @@ use crate::session::machine::Held;
 const MAX_TIMER: Duration = Duration::from_secs(24 * 60 * 60);
 /// The longest that a push waits for the next command of a client that has just sent a message.
 const ECHO_HOLD: Duration = Duration::from_millis(10);
+/// With more sessions than this, ticks are closer together, so that the work of one does not delay messages.
+const SESSIONS_PER_TICK_RATE: usize = 1_000;
+
+/// When a session's periodic work is due: at a tick that it shares with others, and at most `interval` from now.
+pub(super) fn next_tick(context: &Context, now: Instant, interval: Duration) -> Instant {
+    let rate = (1 + context.gate.open_sessions() / SESSIONS_PER_TICK_RATE).next_power_of_two();
+    let spacing = (interval / 8).min(Duration::from_secs(1) / rate as u32);
+    context.jobs.tick_before(now + interval, spacing)
+}
 
 impl<L: Link> Driver<L> {
     /// Handles expired deadlines. Returns whether there were any.
@@ -68,7 +79,7 @@ impl<L: Link> Driver<L> {
             self.deadlines.idle = Some(now + context.options.idle_timeout);
         }
         if self.deadlines.probe <= now {
-            self.deadlines.probe = now + context.options.keep_alive;
+            self.deadlines.probe = next_tick(&context, now, context.options.keep_alive);
             // The link notices a stalled frame only when it is polled.
             self.input.reset();
             if L::NEEDS_KEEP_ALIVE {
@@ -76,7 +87,7 @@ impl<L: Link> Driver<L> {
             }
         }
         if self.deadlines.queue_poll <= now {
-            self.deadlines.queue_poll = now + context.options.poll_interval;
+            self.deadlines.queue_poll = next_tick(&context, now, context.options.poll_interval);
             self.input.reset();
             let event = self.poll_queue();
             self.step(if planted::is(Bug::HintLost) { Event::Nothing } else { event })?;
