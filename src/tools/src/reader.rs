@@ -4,7 +4,7 @@
 //! is empty. For files and terminals, written counts as read.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,12 +22,16 @@ const SPIN_TIME: Duration = Duration::from_micros(200);
 /// Poll interval for a slower reader.
 const PAUSE: Duration = Duration::from_millis(1);
 const MAX_PAUSE: Duration = Duration::from_millis(32);
+/// What the smallest pipe takes without waiting, if it is empty.
+const PIPE_BYTES: usize = 4096;
 
 /// The consumer of stdout.
 pub(crate) struct Reader {
     /// Used only to detect that a pipe's reader has closed. `None` for files.
     pipe: Option<Sender>,
     is_pipe: bool,
+    /// Whether it is a file or a device such as `/dev/null`, which never waits for a reader.
+    is_sink: bool,
     /// The last item written. Locked during a write.
     written: Arc<Mutex<Option<u64>>>,
 }
@@ -40,6 +44,8 @@ impl Reader {
         Self {
             pipe: pipe.and_then(Sender::from_file_unchecked).ok(),
             is_pipe: kind == Ok(FileType::Fifo),
+            is_sink: matches!(kind, Ok(FileType::RegularFile | FileType::CharacterDevice))
+                && !io::stdout().is_terminal(),
             written: Arc::default(),
         }
     }
@@ -58,13 +64,16 @@ impl Reader {
     /// Any other write error.
     pub(crate) async fn write_item(&self, item: u64, line: String) -> io::Result<bool> {
         let mut written = self.written.clone().lock_owned().await;
-        let writing = host::run_blocking(move || {
+        let line = line + "\n";
+        let fits = self.is_sink || (self.is_pipe && line.len() <= PIPE_BYTES && self.is_drained());
+        let mut write = move || {
             let mut stdout = io::stdout().lock();
-            writeln!(stdout, "{line}").and_then(|()| stdout.flush())?;
+            stdout.write_all(line.as_bytes()).and_then(|()| stdout.flush())?;
             *written = Some(item);
             Ok(())
-        });
-        match writing.await? {
+        };
+        // A thread costs more than the write, so only a write that may wait gets one.
+        match if fits { write() } else { host::run_blocking(write).await? } {
             Err(error) if io::Error::kind(&error) == io::ErrorKind::BrokenPipe => Ok(false),
             written => written.map(|()| true),
         }
