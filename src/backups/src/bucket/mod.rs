@@ -219,9 +219,14 @@ impl Bucket {
         bail!("the listing has more than {MAX_LISTING_PAGES} pages")
     }
 
+    /// An object's path within the bucket.
+    fn path(&self, name: &str) -> ObjectPath {
+        self.prefix.clone().join(name)
+    }
+
     /// An object's length, if it can be found.
     pub(crate) async fn size(&self, name: &str) -> Option<u64> {
-        let path = self.prefix.clone().join(name);
+        let path = self.path(name);
         self.retry(|| self.store.head(&path)).await.ok().map(|it| it.size)
     }
 
@@ -238,8 +243,7 @@ impl Bucket {
         end: Option<u64>,
         file: &mut (impl Write + Send),
     ) -> anyhow::Result<u64> {
-        let (from, mut etag, mut failures) =
-            (self.prefix.clone().join(name), None, Failures::default());
+        let (from, mut etag, mut failures) = (self.path(name), None, Failures::default());
         loop {
             let range = end.map_or(GetRange::Offset(offset), |end| GetRange::Bounded(offset..end));
             let options =
@@ -269,13 +273,13 @@ impl Bucket {
 
     /// Removes an object. S3 reports no error for one that is gone.
     pub(crate) async fn remove(&self, name: &str) -> anyhow::Result<()> {
-        let path = self.prefix.clone().join(name);
+        let path = self.path(name);
         self.retry(|| self.store.delete(&path).map(ignore_absence)).await
     }
 
     /// Stores a small object.
     pub(crate) async fn put_bytes(&self, name: &str, bytes: PutPayload) -> anyhow::Result<()> {
-        let to = self.prefix.clone().join(name);
+        let to = self.path(name);
         self.retry(|| self.store.put(&to, bytes.clone())).await.map(drop)
     }
 
@@ -286,8 +290,7 @@ impl Bucket {
         name: &str,
         stop: impl Future<Output = anyhow::Error>,
     ) -> anyhow::Result<()> {
-        let (to, id, mut stop) =
-            (self.prefix.clone().join(name), OnceLock::new(), std::pin::pin!(stop));
+        let (to, id, mut stop) = (self.path(name), OnceLock::new(), std::pin::pin!(stop));
         let mut parts = in_parts(content);
         let start = async {
             match (parts.try_next().await?.unwrap_or_default(), parts.try_next().await?) {

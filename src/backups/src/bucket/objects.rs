@@ -106,7 +106,7 @@ fn is_too_long(error: &Error) -> bool {
 impl ObjectStore for S3Objects {
     async fn put(&self, to: &Destination, name: ObjectName, bytes: Bytes) -> Result<(), String> {
         let (bucket, name) = (self.bucket(to)?, name.to_string());
-        let path = bucket.prefix.clone().join(name.as_str());
+        let path = bucket.path(name.as_str());
         let payload = match to.key {
             Some(key) => {
                 let encrypted = host::run_blocking(move || encrypt(&key, &name, bytes.into()))
@@ -121,7 +121,7 @@ impl ObjectStore for S3Objects {
 
     async fn get(&self, from: &Destination, object: ObjectName) -> Result<Option<Bytes>, String> {
         let (bucket, name) = (self.bucket(from)?, object.to_string());
-        let path = bucket.prefix.clone().join(name.as_str());
+        let path = bucket.path(name.as_str());
         let found = bucket.retry(|| async {
             match bucket.store.get(&path).await {
                 // The transport has read all of it, within its limit.
@@ -143,7 +143,7 @@ impl ObjectStore for S3Objects {
 
     async fn delete(&self, from: &Destination, name: ObjectName) -> Result<(), String> {
         let bucket = self.bucket(from)?;
-        let path = bucket.prefix.clone().join(name.to_string());
+        let path = bucket.path(&name.to_string());
         let deleted = bucket.retry(|| async { if_present(bucket.store.delete(&path).await) });
         deleted.await.map(drop).map_err(cause)
     }
@@ -170,7 +170,7 @@ impl ObjectStore for S3Objects {
 
     async fn probe(&self, at: &Destination, name: ObjectName) -> Result<(), String> {
         let bucket = self.bucket(at)?;
-        let path = bucket.prefix.clone().join(name.to_string());
+        let path = bucket.path(&name.to_string());
         let options = || GetOptions { range: Some((0..1).into()), ..GetOptions::default() };
         let probed = bucket.retry(|| async {
             match bucket.store.get_opts(&path, options()).await {
