@@ -26,7 +26,8 @@ tsc('-p', 'tsconfig.types.json', '--outDir', out)
 
 const types = realpathSync(out)
 /** @type {string[]} */
-const pageFolders = JSON.parse(readFileSync('../../web/tsconfig.json', 'utf8')).include
+const included = JSON.parse(readFileSync('../../web/tsconfig.json', 'utf8')).include
+const pageFolders = included.filter((name) => !name.endsWith('.js'))
 const pages = pageFolders.flatMap((folder) => filesIn(join('../../web', folder), '.js'))
 const roots = [
   ...namesIn('package.json', /"\.\/types\/(.+)\.d\.ts"/g),
