@@ -1,6 +1,7 @@
 // The backend client's HTTP transport. A failed request is retried at the next node until its deadline. Retries are
 // safe because every request that creates something has an idempotency key, its `client_id`.
 
+import * as nodeHttp from './backend-node.js'
 import { pause } from './backoff.js'
 import { base } from './connection.js'
 import { closed, lost, RoostError } from './errors.js'
@@ -28,6 +29,7 @@ const DOUBLINGS = 5
 const MAX_RESPONSE_BYTES = 16 << 20
 /** Error codes after which the request may still have taken effect. */
 const OUTCOME_UNKNOWN = ['lost', 'deadline_exceeded', 'internal']
+const NODE_FETCH = /** @type {typeof fetch} */ (/** @type {unknown} */ (nodeHttp.request))
 
 /** Builds an API path, percent-encoding each segment. @param {(string | number)[]} parts */
 export function path(...parts) {
@@ -131,7 +133,7 @@ export class Transport {
       const target = withQuery(path, wait_s ? { ...query, wait: `${wait_s}s` } : query)
       const idle_ms = Math.min(RESPONSE_MS + wait_s * 1_000, Math.max(10, end_ms - performance.now()))
       try {
-        return parse(await readText(await this.open(target, init, signal, { idle_ms })))
+        return parse(await readText(await this.open(target, init, signal, { idle_ms, isText: true })))
       } catch (error) {
         if (!(error instanceof RoostError)) throw error
         // An earlier attempt, whose outcome was unknown, deleted the resource.
@@ -162,10 +164,12 @@ export class Transport {
    * @param {string} path
    * @param {Init} init
    * @param {AbortSignal} [signal]
-   * @param {{ node?: string, idle_ms?: number }} [options]
+   * @param {{ node?: string, idle_ms?: number, isText?: boolean }} [options] `isText`: the body is a string, and
+   *   only `readText` reads the response
    * @returns {Promise<Exchange>}
    */
-  async open(path, init, signal, { node = this.node, idle_ms = Math.min(STALL_MS, this.#timeout_ms) } = {}) {
+  async open(path, init, signal, options = {}) {
+    const { node = this.node, idle_ms = Math.min(STALL_MS, this.#timeout_ms), isText } = options
     const { controller, end } = this.#begin(signal)
     /** @type {Exchange['within']} */
     const within = async (step) => {
@@ -184,7 +188,7 @@ export class Transport {
     try {
       const token = await unlessAborted(this.#tokens.get(), controller.signal)
       const headers = { ...init.headers, authorization: `Bearer ${token}` }
-      const fetch = this.#fetch ?? globalThis.fetch
+      const fetch = this.#fetch ?? (isText && nodeHttp.replacesFetch() ? NODE_FETCH : globalThis.fetch)
       const request = fetch(node + path, { ...init, headers, redirect: 'manual', signal: controller.signal })
       const exchange = { response: await within(request), within, end }
       if (exchange.response.ok) return exchange

@@ -21,7 +21,7 @@
  * @property {string | string[]} nodes addresses, such as `10.0.0.1:7070` or `https://chat.example.org`
  * @property {string | (() => string | Promise<string>)} token from `roost token NAME --backend`, or a function that gives one
  * @property {number} [timeout_ms] for a call with all of its retries, and for a transfer without progress; 30 s by default
- * @property {typeof globalThis.fetch} [fetch] to use instead of the platform's
+ * @property {typeof globalThis.fetch} [fetch] makes all requests, instead of `node:http` and the global `fetch`
  */
 
 /**

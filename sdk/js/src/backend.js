@@ -5,7 +5,6 @@ import { downloadChunks, save, upload } from './backend-files.js'
 import { parse, path, readText, Transport } from './backend-http.js'
 import { backendChannel, readMessage } from './backend-stream.js'
 import { lost, RoostError } from './errors.js'
-import { randomId } from './random.js'
 import { firstData } from './reply.js'
 import { searchPage } from './search.js'
 import { Stream } from './stream.js'
@@ -109,7 +108,7 @@ export class Backend {
       managed,
       key,
       retention: ttl_ms === undefined ? undefined : { ttl_ms },
-      client_id: client_id || randomId(),
+      client_id: client_id || clientId(),
     })
     return created.conversation
   }
@@ -312,7 +311,7 @@ export class Backend {
    */
   async editMessage(conversation, seq, { body, data, version }) {
     if (body === undefined && data === undefined) throw new TypeError('an edit needs `body` or `data`')
-    const change = { ...(body !== undefined && bodyFields(body)), data, version, client_id: randomId() }
+    const change = { ...(body !== undefined && bodyFields(body)), data, version, client_id: clientId() }
     return (await this.request('PATCH', path('conversations', conversation, 'messages', seq), change)).version
   }
 
@@ -321,7 +320,7 @@ export class Backend {
    * @param {string} conversation @param {number} seq @param {{ body?: string }} [options]
    */
   async stop(conversation, seq, { body } = {}) {
-    const change = { body, interrupted: body === undefined, final: true, client_id: randomId() }
+    const change = { body, interrupted: body === undefined, final: true, client_id: clientId() }
     await this.request('PATCH', path('conversations', conversation, 'messages', seq), change)
   }
 
@@ -383,7 +382,7 @@ export class Backend {
    * @returns {Promise<any>} the operation's `ok`
    */
   async act(user, operation, fields = {}, { as_backend } = {}) {
-    const request = { [operation]: { ...fields, client_id: fields.client_id ?? randomId() } }
+    const request = { [operation]: { ...fields, client_id: fields.client_id ?? clientId() } }
     return this.request('POST', path('users', user, 'requests'), request, { as_backend })
   }
 
@@ -716,6 +715,9 @@ export class Backend {
   }
 }
 
+/** In the form of `randomId`, but faster: Node.js draws the bytes of many UUIDs at once. */
+const clientId = () => crypto.randomUUID().replaceAll('-', '')
+
 /**
  * Converts an iterable to an array. Rejects a string, which would be split into characters.
  * @param {Iterable<string>} values
@@ -770,7 +772,7 @@ function messageFields(
   if (body == null && !files?.length) throw new TypeError('a message needs a body or `files`')
   return {
     ...bodyFields(body ?? ''),
-    client_id: client_id || randomId(),
+    client_id: client_id || clientId(),
     content_type,
     ttl_ms,
     reply_to,
