@@ -50,8 +50,8 @@ export class ConversationList {
   #order = []
   /** The same by ID. @type {Map<string, Conversation>} */
   #rows = new Map()
-  /** The rows that show a waiting write. @type {string[]} */
-  #pending = []
+  /** Where the outbox has changed since the last refresh. @type {Set<import('./state.js').Target>} */
+  #written = new Set()
   /** @type {Map<string, ListWindow>} */
   #windows = new Map()
   /** @type {Map<string, Live<number>>} */
@@ -63,6 +63,7 @@ export class ConversationList {
   constructor(state, display) {
     this.#state = state
     this.#display = display
+    state.lanes.watchers.add(this.#written)
   }
 
   /** @param {string} label empty for all @param {number} length */
@@ -105,20 +106,18 @@ export class ConversationList {
     window.set(rows)
   }
 
-  /** @param {string[]} [ids] the rows that may look different, besides those with waiting writes; all by default */
+  /** @param {string[]} [ids] the rows that may look different, besides those whose writes have changed; all by default */
   refresh(ids) {
     const state = this.#state
-    const pending = state.withPending()
     const changed = new Set([
       ...(ids ?? [...this.#rows.keys(), ...state.conversations.keys()]),
-      ...this.#pending,
-      ...pending.keys(),
+      ...[...this.#written].flatMap((target) => state.find(target)?.id ?? []),
     ])
-    this.#pending = [...pending.keys()]
+    this.#written.clear()
     /** The labels of the rows that did change. @type {Set<string | undefined>} */
     const labels = new Set()
     for (const id of changed) {
-      const [old, stored] = [this.#rows.get(id), pending.get(id) ?? state.conversations.get(id)]
+      const [old, stored] = [this.#rows.get(id), state.withPending(id)]
       const row = stored && !stored.hidden ? this.#display.conversation(stored) : undefined
       if (row === old) continue
       labels.add(old?.label).add(row?.label)

@@ -41,7 +41,7 @@ export class Edits {
       if (operation !== 'edit' || !seq) continue
       this.#accepted.delete(key(conversation, fields?.seq))
       this.#accepted.set(key(conversation, fields?.seq), client_id)
-      if (this.#accepted.size > MAX_ACCEPTED) this.#accepted.delete([...this.#accepted.keys()][0])
+      if (this.#accepted.size > MAX_ACCEPTED) this.#accepted.delete(this.#accepted.keys().next().value ?? '')
     }
   }
 
@@ -49,7 +49,7 @@ export class Edits {
   async seen({ conversation, seq, version }) {
     const cached = await storedMessage(this.#device, conversation, seq)
     if (!cached || cached.version !== version) return undefined
-    return amended(cached, this.#device.state.amendments(conversation))
+    return amended(cached, this.#device.state.amendments(conversation, seq))
   }
 
   /**
@@ -63,8 +63,8 @@ export class Edits {
     const version = ('sender' in seen ? versionOf(seen) : seen.version) ?? (cached && versionOf(cached))
     if (version === undefined) return {}
     const waiting = this.#device.state
-      .amendments(conversation)
-      .filter(({ operation, fields }) => operation === 'edit' && fields?.seq === seq)
+      .amendments(conversation, seq)
+      .filter(({ operation }) => operation === 'edit')
     return { version, follows: waiting.pop()?.client_id ?? this.#accepted.get(key(conversation, seq)) }
   }
 }

@@ -56,6 +56,9 @@ function errorIn(body) {
   }
 }
 
+/** Why a finished request's signal is aborted. It is shared, since each default reason captures a stack trace. */
+const ENDED = Object.assign(new Error('the operation was aborted'), { name: 'AbortError' })
+
 /** Why a signal was aborted; React Native's signals do not say. @param {AbortSignal} [signal] */
 const reasonOf = (signal) =>
   signal?.reason ?? Object.assign(new Error('the operation was aborted'), { name: 'AbortError' })
@@ -255,7 +258,7 @@ export function track(running, signal, controller = new AbortController()) {
   const end = () => {
     signal?.removeEventListener('abort', abort)
     running.delete(controller)
-    controller.abort()
+    controller.abort(ENDED)
   }
   return { controller, end }
 }

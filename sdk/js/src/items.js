@@ -184,11 +184,10 @@ export function takeOver(state, items, found, reacted, shown) {
   const messages = new Map()
   /** @type {Map<string, { conversation: string, seq: number }>} */
   const recalled = new Map()
-  const entries = [...state.outbox.values()]
-  const outbox = new Map(entries.filter((entry) => !entry.operation).map((entry) => [entry.client_id, entry]))
   const after = items[items.length - 1].seq
-  const settled = entries
-    .filter(({ operation, seq }) => operation && seq && seq <= after)
+  const settled = state.lanes
+    .all('answered operations')
+    .filter(({ seq }) => seq <= after)
     .map(({ place }) => place)
   const begins = beginnings(items)
   const stored = new Map(reacted.map((message) => [key(message), message]))
@@ -206,9 +205,12 @@ export function takeOver(state, items, found, reacted, shown) {
     const id = item.conversation ?? ''
     // An own message that was recalled or has expired does not come back as a message.
     if (item.kind === 'expired' || item.kind === 'recall')
-      for (const { place, seq, conversation } of outbox.values())
-        if (seq && (!id || (conversation === id && seq === item.message?.seq))) settled.push(place)
-    const sent = item.message?.sender === state.user ? outbox.get(item.message.client_id) : undefined
+      for (const { place, seq, conversation } of state.lanes.all('answered messages'))
+        if (!id || (conversation === id && seq === item.message?.seq)) settled.push(place)
+    const sent =
+      item.message?.sender === state.user
+        ? state.lanes.all(`message ${item.message.client_id}`).pop()
+        : undefined
     if (sent && item.kind === 'message') settled.push(sent.place)
     if (leaves(item, state.user)) {
       gone.add(id)

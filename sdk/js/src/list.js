@@ -80,16 +80,12 @@ export class MessageList extends Live {
   #update(isStale) {
     const [stored, { thread, to = Infinity }] = this.#input
     const { state } = this.device
-    const lane = state.lane(this.target)
-    const amendments = state.amendments(lane)
+    const lane = state.lanes.of(this.target)
+    const amendments = lane.all('operations')
     isStale ||= !same(amendments, this.#amendments)
     this.#amendments = amendments
-    const outgoing = [...state.outbox.values()].filter(
-      (entry) =>
-        !entry.operation &&
-        state.lane(entry) === lane &&
-        to === Infinity &&
-        (!thread || entry.thread === thread),
+    const outgoing = (to === Infinity ? lane.all('messages', 'refused') : []).filter(
+      (entry) => !entry.operation && (!thread || entry.thread === thread),
     )
     // Avoid duplicates: a confirmed send that is still in the outbox may also be in a page fetched since.
     const sent = new Set(outgoing.length ? stored.slice(-200).map(({ client_id }) => client_id) : [])

@@ -41,6 +41,35 @@ export class Live {
 }
 
 /**
+ * A live value that is costly to build. Without a listener, it is built only when it is read.
+ * @template T
+ * @extends {Live<T>}
+ */
+export class Derived extends Live {
+  /** @param {T} value the first one @param {() => T} build */
+  constructor(value, build) {
+    super(value)
+    let isStale = false
+    // An own property without private fields, like that of any `Live`, so that it also works through a proxy.
+    Object.defineProperty(this, 'value', {
+      get: () => {
+        if (isStale) this.value = build()
+        return value
+      },
+      set: (next) => {
+        value = next
+        isStale = false
+      },
+    })
+    /** For the SDK: what it is built from has changed. */
+    this.invalidate = () => {
+      isStale = true
+      if (this.isObserved) this.set(this.value)
+    }
+  }
+}
+
+/**
  * Calls a listener. Its mistakes are reported as its own, and stop nothing here.
  * @template T
  * @param {(value: T) => void} listener

@@ -45,7 +45,7 @@ export const localFiles = ({ files = [] }) => files.filter(isLocal)
 /** Opens the stored copy of a local file. @param {Device} device @param {{ id: string }} wanted @param {boolean} [thumbnail] */
 export async function openCopy(device, { id }, thumbnail) {
   const storage = await device.storage()
-  for (const entry of device.state.outbox.values()) {
+  for (const entry of device.state.lanes.all('files')) {
     const file = entry.files?.find((file) => file.id === id)
     const data = file && (await storage.file(entry.place, copyName(file, thumbnail)))
     if (data) return { file, data, type: (thumbnail && file.thumbnail_type) || file.content_type }
@@ -71,7 +71,10 @@ export async function prepare(device, inputs) {
     throw new RoostError('unsupported', 'this store keeps no files: upload them first')
   if (inputs.length > MAX_COUNT)
     throw new RoostError('too_large', `a message can have at most ${MAX_COUNT} files`)
-  let total = [...state.outbox.values()].flatMap(localFiles).reduce((sum, { size }) => sum + size, 0)
+  let total = state.lanes
+    .all('files')
+    .flatMap(localFiles)
+    .reduce((sum, { size }) => sum + size, 0)
   const [files, copies] = [/** @type {Attachment[]} */ ([]), new Map()]
   for (const input of inputs) {
     if (isUploaded(input)) {

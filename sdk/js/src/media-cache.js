@@ -45,7 +45,7 @@ export class MediaCache {
     this.#device = device
     this.#folder = folder
     this.#limit = limit
-    const waiting = this.#waiting
+    const waiting = this.#device.state.fileIds()
     this.#run((folder) => this.#load(folder).then(() => this.#sweep(folder, waiting, () => true)))
   }
 
@@ -101,7 +101,7 @@ export class MediaCache {
   note({ reset, messages = [], recalled = [], gone = [], settled = [] }) {
     const withFiles = messages.filter(({ files }) => files)
     if (!(reset || withFiles.length || recalled.length || gone.length || settled.length)) return
-    const waiting = this.#waiting
+    const waiting = this.#device.state.fileIds()
     this.#run(async (folder) => {
       for (const { conversation, seq, files = [] } of withFiles)
         for (const key of files.flatMap(({ id }) => [keyOf(id), keyOf(id, true)])) {
@@ -148,14 +148,9 @@ export class MediaCache {
     if (names.length) await this.#removeOrphans(folder)
   }
 
-  /** The IDs of the outbox's files. */
-  get #waiting() {
-    return [...this.#device.state.outbox.values()].flatMap(({ files = [] }) => files.map(({ id }) => id))
-  }
-
   /**
    * Removes the files that have no message any more.
-   * @param {import('./types.js').Folder} folder @param {string[]} waiting as of the last noted changes
+   * @param {import('./types.js').Folder} folder @param {Set<string>} waiting as of the last noted changes
    * @param {(place: Place) => unknown} isInDoubt
    */
   async #sweep(folder, waiting, isInDoubt) {
@@ -164,7 +159,7 @@ export class MediaCache {
       const { id, local } = entry
       for (const place of entry.places.filter(isInDoubt))
         if (!(await this.#placeOf({ id, ...place }))) entry.places.splice(entry.places.indexOf(place), 1)
-      if (!entry.places.length && !waiting.some((file) => file === id || file === local)) unused.push(entry)
+      if (!entry.places.length && !waiting.has(id) && !(local && waiting.has(local))) unused.push(entry)
     }
     await this.#remove(folder, unused)
   }

@@ -3,11 +3,15 @@
 // A message leaves the outbox when the user's queue brings it back, in the same transaction that
 // stores it. So one whose answer was lost is known to be there, however late this device is back;
 // nodes know a `client_id` for a day only.
+//
+// `pump` looks only at lanes that have changed. So that none is forgotten, each address with a waiting entry is in
+// `#due`, in `#behind` an entry that is under way, or in `#awaitingUpload`.
 
 import { sendFields } from './attachments.js'
 import { LONGEST_WAIT, pause, sleep } from './backoff.js'
 import { RESTORED } from './errors.js'
 import { isPair } from './items.js'
+import { Lanes, withdraws } from './lanes.js'
 import { isLocal, localFiles } from './local-files.js'
 import { queueTail } from './lookups.js'
 
@@ -17,6 +21,7 @@ import { queueTail } from './lookups.js'
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Outgoing} Outgoing
+ * @typedef {import('./state.js').Target} Target
  * @typedef {Partial<Outgoing> & { duplicate?: boolean }} Answer
  */
 
@@ -30,6 +35,8 @@ const MAX_FAILED = 20
 const SHOWN_WAIT = 2_000
 /** The `seq` of an answered reaction or notification level, until the queue's tail is known. */
 const UNKNOWN = Number.MAX_SAFE_INTEGER
+/** The groups of a lane that are still to be sent. */
+const WAITING = ['waiting writes', 'waiting withdrawals']
 
 /** Whether a restore may have changed what a message refers to. @param {Omit<Outgoing, 'place'>} entry @param {string[]} [reused] conversation IDs */
 export const isUnsafe = ({ reply_to, thread, conversation, fields }, reused) =>
@@ -39,8 +46,14 @@ export const isUnsafe = ({ reply_to, thread, conversation, fields }, reused) =>
 const AFTER_RESTORE = { error: RESTORED.code, error_message: RESTORED.message }
 
 export class Outbox {
-  /** @type {Set<Outgoing>} */
-  #sending = new Set()
+  /** The entries that are under way, also if they have left the outbox. */
+  #sending
+  /** The addresses that wait for each of those. @type {Map<Outgoing, Set<Target>>} */
+  #behind = new Map()
+  /** The addresses that wait for one of `MAX_UPLOADS`. @type {Set<Target>} */
+  #awaitingUpload = new Set()
+  /** The addresses that the next `pump` looks at. @type {Set<Target>} */
+  #due = new Set()
   /** The places of those that wait for their next attempt. @type {Set<number>} */
   #paused = new Set()
   /** @type {Connection | undefined} */
@@ -55,10 +68,18 @@ export class Outbox {
   constructor(parts) {
     this.parts = parts
     this.state = parts.state
+    this.#sending = new Lanes(parts.state)
   }
 
   /** Sends here, once the queue has told all that was sent before. @param {Connection} [connection] */
   use(connection) {
+    const { outbox, lanes } = this.state
+    if (connection !== this.#connection) {
+      this.#due.clear()
+      if (connection) for (const entry of outbox.values()) this.#due.add(entry)
+      if (connection) lanes.watchers.add(this.#due)
+      else lanes.watchers.delete(this.#due)
+    }
     this.#connection = connection
     this.pump()
   }
@@ -68,22 +89,57 @@ export class Outbox {
     for (const [place, aborter] of this.#uploads) if (!this.#isWaiting(place)) aborter.abort()
     const connection = this.#connection
     if (!connection) return
-    const { outbox } = this.state
-    const held = new Set([...outbox.values()].filter(waitsLong).map((entry) => this.state.lane(entry)))
+    for (const target of this.#awaitingUpload) {
+      if (this.#uploads.size >= MAX_UPLOADS) break
+      this.#awaitingUpload.delete(target)
+      this.#advance(connection, target)
+    }
+    for (const target of this.#due) {
+      this.#due.delete(target)
+      this.#advance(connection, target)
+    }
+  }
+
+  /** Starts a lane's next entry, unless one is under way. @param {Connection} connection @param {Target} target */
+  #advance(connection, target) {
+    const { outbox, lanes } = this.state
+    const lane = lanes.of(target)
+    const active = this.#sending
+      .of(target)
+      .all(...WAITING)
+      .filter(({ place }) => outbox.has(place) || !this.#paused.has(place))
     // A recall or a leave passes the entries that a limit holds for long.
-    const laneOf = (/** @type {Outgoing} */ entry) => {
-      const lane = this.state.lane(entry)
-      return withdraws(entry) && held.has(lane) ? `past ${lane}` : lane
+    const isHeld = lane.all('limited').some(waitsLong)
+    for (const groups of isHeld ? WAITING.map((group) => [group]) : [WAITING]) {
+      const next = lane.first(...groups)
+      if (!next) continue
+      const ahead = active.find((entry) => !isHeld || withdraws(entry) === withdraws(next))
+      if (!ahead) this.#start(connection, next)
+      const waiting = this.#behind.get(ahead ?? next) ?? this.#awaitingUpload
+      for (const address of lane.addresses) waiting.add(address)
     }
-    const active = [...this.#sending].filter(({ place }) => outbox.has(place) || !this.#paused.has(place))
-    const busy = new Set(active.map(laneOf))
-    for (const entry of outbox.values()) {
-      const lane = laneOf(entry)
-      if (entry.seq || entry.error || busy.has(lane)) continue
-      busy.add(lane)
-      if (entry.uploaded || !localFiles(entry).length) this.#send(connection, entry)
-      else if (this.#uploads.size < MAX_UPLOADS) this.#upload(entry)
-    }
+  }
+
+  /** Does nothing if the entry has to wait for other uploads. @param {Connection} connection @param {Outgoing} entry */
+  #start(connection, entry) {
+    const isReady = entry.uploaded || !localFiles(entry).length
+    if (!isReady && this.#uploads.size >= MAX_UPLOADS) return
+    this.#sending.replace(undefined, entry)
+    this.#behind.set(entry, new Set())
+    if (isReady) this.#send(connection, entry)
+    else this.#upload(entry)
+  }
+
+  /** Has the next `pump` look at what waits for an entry. @param {Outgoing} entry */
+  #release(entry) {
+    for (const target of this.#behind.get(entry) ?? []) this.#due.add(target)
+  }
+
+  /** @param {Outgoing} entry */
+  #finish(entry) {
+    this.#release(entry)
+    this.#behind.delete(entry)
+    this.#sending.replace(entry)
   }
 
   /** @param {number} place */
@@ -108,7 +164,6 @@ export class Outbox {
   async #upload(entry) {
     const { upload, commit, platform } = this.parts
     const aborter = platform.abortController()
-    this.#sending.add(entry)
     this.#uploads.set(entry.place, aborter)
     const onError = (/** @type {RoostError | undefined} */ error) => this.#showLimit(entry.place, error)
     /** @type {Answer} */
@@ -136,13 +191,12 @@ export class Outbox {
     const change = () =>
       this.#isWaiting(entry.place) ? { outbox: [{ ...withoutLimit(entry), ...outcome }] } : {}
     await commit(change).catch((error) => this.#connection?.end(error))
-    this.#sending.delete(entry)
+    this.#finish(entry)
     if (!this.#connection?.why) this.pump()
   }
 
   /** @param {Connection} connection @param {Outgoing} entry */
   async #send(connection, entry) {
-    this.#sending.add(entry)
     const passed = this.passed
     const { restores, position } = this.state
     // It was still being stored when the restore's changes refused the others.
@@ -150,6 +204,7 @@ export class Outbox {
     let outcome = isStale ? AFTER_RESTORE : await ask(connection, entry)
     for (let tries = 0; outcome instanceof Error && outcome.code !== 'lost'; tries++) {
       this.#paused.add(entry.place)
+      if (!this.state.outbox.has(entry.place)) this.#release(entry)
       await this.#showLimit(entry.place, outcome)
       await sleep(pause(tries, Math.min(outcome.retry_after_ms, LONGEST_WAIT)))
       this.#paused.delete(entry.place)
@@ -164,20 +219,20 @@ export class Outbox {
         ...(entry.uploaded ? unlessExpired(entry, answer) : answer),
       }
       const change = () => {
-        const { outbox, position } = this.state
+        const { outbox, lanes, position } = this.state
         // The queue may have brought it meanwhile, or passed it as recalled or expired.
         if (!outbox.has(entry.place)) return {}
         const isPassed = entry.operation
           ? sent.seq <= (position?.after ?? 0)
           : duplicate || passed !== this.passed
-        const failed = [...outbox.values()].filter(({ operation, error }) => operation && error)
+        const failed = lanes.all('refused operations')
         const settled = failed.slice(0, -MAX_FAILED).map(({ place }) => place)
         return { outbox: [sent], settled: sent.seq && isPassed ? [entry.place, ...settled] : settled }
       }
       await this.parts.commit(change).catch((error) => connection.end(error))
       if (sent.seq === UNKNOWN) this.#locate(connection, sent).catch((error) => connection.end(error))
     }
-    this.#sending.delete(entry)
+    this.#finish(entry)
     // A lost connection takes no more; the next one is offered all of it.
     if (!lost || connection !== this.#connection) this.pump()
   }
@@ -237,11 +292,7 @@ export class Outbox {
 }
 
 /** @param {Outgoing} entry */
-const withdraws = ({ operation }) => operation === 'recall' || operation === 'leave'
-
-/** @param {Outgoing} entry */
 const waitsLong = (entry) =>
-  !entry.error &&
   !withdraws(entry) &&
   entry.limited &&
   (entry.limited.limit.endsWith('_per_day') || entry.limited.until_ms - Date.now() > LONGEST_WAIT)

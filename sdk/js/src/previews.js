@@ -46,10 +46,11 @@ export class Previews {
 
   /** Frees the URLs of files that have left the outbox, or all. */
   release(all = false) {
+    if (!this.#urls.size) return
     const { state, platform } = this.#device
+    const waiting = state.fileIds()
     for (const [key, { id, url }] of this.#urls) {
-      if (!all && [...state.outbox.values()].some(({ files }) => files?.some((file) => file.id === id)))
-        continue
+      if (!all && waiting.has(id)) continue
       this.#urls.delete(key)
       if (!platform.localUrl)
         url.then(

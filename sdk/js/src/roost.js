@@ -13,7 +13,7 @@ import { Excerpt, fetchMessage, storedMessage } from './excerpt.js'
 import { Files } from './files.js'
 import { History } from './history.js'
 import { conversation, readBy } from './items.js'
-import { Live, tell } from './live.js'
+import { Derived, Live, tell } from './live.js'
 import { isLocal, isUploaded } from './local-files.js'
 import { VERSION } from './log.js'
 import { Presence } from './presence.js'
@@ -123,8 +123,11 @@ export class Roost {
   /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
   status = new Live(/** @type {Status} */ ({ state: 'connecting', durable: true }))
 
+  #outbox = new Derived(/** @type {import('./types.js').Outgoing[]} */ ([]), () => [
+    ...this.#device.state.outbox.values(),
+  ])
   /** The writes that wait or have failed, in order. @type {Live<import('./types.js').Outgoing[]>} */
-  outbox = new Live(/** @type {import('./types.js').Outgoing[]} */ ([]))
+  outbox = this.#outbox
   /** The uploaded part of the outbox's local files, from 0 to 1, by file ID. @type {Live<Record<string, number>>} */
   uploads = new Live({})
 
@@ -377,7 +380,7 @@ export class Roost {
     const kept =
       this.status.value.state !== 'online' && (await storedMessage(this.#device, conversation, seq))
     const found = kept || (await fetchMessage(this.#device, conversation, seq))
-    const message = found && amended(found, this.#device.state.amendments(conversation))
+    const message = found && amended(found, this.#device.state.amendments(conversation, found.seq))
     if (!message?.streaming) return message
     const text = await this.#device.once('partial', { conversation, seq }).catch(() => message)
     return { ...message, body: text.body }
@@ -889,8 +892,9 @@ export class Roost {
     const { state } = this.#device
     const { reset, conversations = [], gone = [], outbox = [], settled = [] } = changes
     // An entry that moves from memory into a store that opened late gets another place.
+    const places = new Map(outbox.map(({ client_id, place }) => [client_id, place]))
     const isMoved = (/** @type {Message} */ { client_id, place }) =>
-      outbox.some((entry) => entry.client_id === client_id && entry.place !== place)
+      (places.get(client_id) ?? place) !== place
     const answered = settled
       .flatMap((place) => state.outbox.get(place) ?? [])
       .filter((entry) => !isMoved(entry))
@@ -910,7 +914,7 @@ export class Roost {
     for (const entry of outbox) {
       // Its caller gets the error. Without one, as after a restart, it stays in the outbox, as some edits always do.
       if (entry.error && entry.operation && !keepsText(entry) && this.#sends.has(entry.client_id)) {
-        state.outbox.delete(entry.place)
+        state.merge({ settled: [entry.place] })
         this.#device.discard(entry.place, entry).catch(() => {})
         this.#list.refresh([])
       }
@@ -924,14 +928,17 @@ export class Roost {
       else if (entry.seq) this.#settle(entry, stored(entry))
       else if (entry.durable !== false) this.#accept(entry)
     }
+    // Reversed, so that a message's first item counts, and not a later edit.
+    const items = answered.length ? [...(changes.items ?? [])].reverse() : []
+    const itemOf = new Map(items.map((item) => [item.message?.client_id, item]))
     for (const entry of answered) {
-      const item = changes.items?.find(({ message }) => message?.client_id === entry.client_id)
+      const item = itemOf.get(entry.client_id)
       this.#settle(
         entry,
         item?.message ? { ...item.message, conversation: item.conversation ?? '' } : stored(entry),
       )
     }
-    if (outbox.length || settled.length) this.outbox.set([...state.outbox.values()])
+    if (outbox.length || settled.length) this.#outbox.invalidate()
     if (settled.length && Object.keys(this.uploads.value).length) this.#showUploads()
     if (reset) this.#tell('skip', {})
     // During a replay, new items reach its listeners through it, so that they stay in order.
@@ -953,9 +960,9 @@ export class Roost {
 
   /** @param {Record<string, number>} [progress] */
   #showUploads(progress) {
-    const ids = this.outbox.value.flatMap(({ files = [] }) => files.map(({ id }) => id))
+    const ids = this.#device.state.fileIds()
     const all = Object.entries({ ...this.uploads.value, ...progress })
-    this.uploads.set(Object.fromEntries(all.filter(([id]) => ids.includes(id))))
+    this.uploads.set(Object.fromEntries(all.filter(([id]) => ids.has(id))))
   }
 
   /** An entry that was only in memory is stored now. @param {{ client_id?: string }} entry */

@@ -3,6 +3,7 @@
 import { amended } from './amend.js'
 import { draftKey, targetOfKey } from './drafts.js'
 import { isPair, rank, unreadOf } from './items.js'
+import { byPlace, Lanes } from './lanes.js'
 import { reviewAt } from './review.js'
 
 /**
@@ -25,6 +26,10 @@ export class State {
   conversations = new Map()
   /** By place, in the order in which they were written. @type {Map<number, Outgoing>} */
   outbox = new Map()
+  /** The same entries by lane. */
+  lanes = new Lanes(this)
+  /** The highest place that the outbox has had since it was empty. */
+  #lastPlace = 0
 
   /** The listed conversations that this tab reads without being a member. @type {Map<string, Conversation>} */
   previews = new Map()
@@ -62,15 +67,35 @@ export class State {
     for (const row of conversations) {
       this.#put(row.id, row)
       this.previews.delete(row.id)
-      if (isPair(row) && row.with) this.#direct.set(row.with, row.id)
+      if (!isPair(row) || !row.with) continue
+      const former = this.#direct.get(row.with)
+      if (former && former !== row.id) this.lanes.touch({ conversation: former })
+      this.#direct.set(row.with, row.id)
     }
     for (const id of gone) this.#put(id)
     if (rest.clearsDrafts) for (const drafts of [this.drafts, this.threadDrafts]) drafts.clear()
     for (const [key, draft] of rest.drafts ?? []) this.#putDraft(key, draft)
-    for (const entry of outbox) this.outbox.set(entry.place, entry)
-    // Another tab's word of an earlier message may come after this tab's own.
-    if (outbox.length) this.outbox = new Map([...this.outbox].sort(([a], [b]) => a - b))
-    for (const place of settled) this.outbox.delete(place)
+    this.#mergeOutbox(outbox, settled)
+  }
+
+  /** @param {Outgoing[]} entries @param {number[]} settled */
+  #mergeOutbox(entries, settled) {
+    let isSorted = true
+    for (const entry of entries) {
+      const old = this.outbox.get(entry.place)
+      // Another tab's word of an earlier message may come after this tab's own.
+      if (!old && entry.place < this.#lastPlace) isSorted = false
+      this.#lastPlace = Math.max(this.#lastPlace, entry.place)
+      this.outbox.set(entry.place, entry)
+      this.lanes.replace(old, entry)
+    }
+    for (const place of settled) {
+      this.lanes.replace(this.outbox.get(place))
+      this.outbox.delete(place)
+    }
+    if (!this.outbox.size) this.#lastPlace = 0
+    if (!isSorted && entries.some(({ place }) => this.outbox.has(place)))
+      this.outbox = new Map([...this.outbox.values()].sort(byPlace).map((entry) => [entry.place, entry]))
   }
 
   /** @param {string} key @param {unknown} draft */
@@ -124,41 +149,40 @@ export class State {
     )
   }
 
-  /** The conversations that have waiting or refused writes, with their effect: what is on its way is the newest of its own. */
-  withPending() {
-    /** @type {Map<string, Conversation>} */
-    const rows = new Map()
-    for (const entry of this.outbox.values()) {
-      const stored = this.find(entry)
-      const row = stored && (rows.get(stored.id) ?? stored)
-      if (!row) continue
-      if (entry.error) rows.set(row.id, { ...row, refused: true })
-      else if (entry.operation === 'set_notifications') {
-        const { on, mentions_only } = entry.fields ?? {}
-        rows.set(row.id, {
-          ...row,
-          notifications: on ? undefined : false,
-          mentions_only: (!on && mentions_only) || undefined,
-        })
-      } else if (entry.operation)
-        rows.set(row.id, { ...row, last: (row.last && amended(row.last, [entry])) ?? null })
-      else
-        rows.set(row.id, {
-          ...row,
-          last: entry,
-          active_ms: Math.max(row.active_ms, entry.at_ms),
-          rank_ms: Math.max(rank(row), entry.at_ms),
-          hidden: undefined,
-        })
+  /** A conversation with the effect of its waiting and refused writes: what is on its way is the newest of its own. @param {string} id @returns {Conversation | undefined} */
+  withPending(id) {
+    const stored = this.conversations.get(id)
+    const lane = this.outbox.size ? this.lanes.of({ conversation: id }) : undefined
+    if (!stored || !lane?.addresses.length) return stored
+    const row = { ...stored }
+    if (lane.first('refused')) row.refused = true
+    const level = lane.last('set_notifications')
+    if (level) {
+      const { on, mentions_only } = level.fields ?? {}
+      row.notifications = on ? undefined : false
+      row.mentions_only = (!on && mentions_only) || undefined
     }
-    return rows
+    const newest = lane.last('messages')
+    if (newest) {
+      // An answered message has a node's time, which may be later than that of those behind it.
+      const at_ms = Math.max(newest.at_ms, lane.last('answered messages')?.at_ms ?? 0)
+      row.last = newest
+      row.active_ms = Math.max(stored.active_ms, at_ms)
+      row.rank_ms = Math.max(rank(stored), at_ms)
+      row.hidden = undefined
+    }
+    if (row.last) row.last = amended(row.last, lane.all(`amends ${row.last.seq}`)) ?? null
+    return row
   }
 
-  /** The writes other than messages that wait for a conversation. @param {string} [id] */
-  amendments(id) {
-    return [...this.outbox.values()].filter(
-      (entry) => entry.operation && !entry.error && entry.conversation === id,
-    )
+  /** The writes other than messages that wait for one message. @param {string} conversation @param {number} seq */
+  amendments(conversation, seq) {
+    return this.lanes.of({ conversation }).all(`amends ${seq}`)
+  }
+
+  /** The IDs of the outbox's files. */
+  fileIds() {
+    return new Set(this.lanes.all('files').flatMap(({ files = [] }) => files.map(({ id }) => id)))
   }
 
   /** The conversation that a message goes to; none before the first one to somebody. @param {Target} target */

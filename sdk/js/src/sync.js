@@ -194,7 +194,7 @@ export class Sync {
   async sync(timeout_ms, awaitsOutbox = true) {
     const { state, parts } = this
     const deadline = parts.platform.now() + timeout_ms
-    const places = new Set(awaitsOutbox ? state.outbox.keys() : [])
+    const places = awaitsOutbox ? [...state.outbox.keys()] : []
     /** @type {{ connection?: Connection, tail: number }} */
     let goal = { tail: Infinity }
     /** The rows that have not been current since the goal was reached. @type {string[] | undefined} */
@@ -221,7 +221,7 @@ export class Sync {
           const row = state.conversations.get(id)
           return row?.review || row?.unsent
         })
-        const isSent = [...state.outbox.values()].every(({ place, error }) => error || !places.has(place))
+        const isSent = places.every((place) => !state.outbox.has(place) || state.outbox.get(place)?.error)
         if (stale.length || !isSent || this.names.missing.size) continue
         await this.#committing
         return true
@@ -352,7 +352,7 @@ export class Sync {
     const { isInBackground, isSpent } = this.parts.effort
     if (!isInBackground || this.#jobs) return true
     if (isSpent) return false
-    return this.#calls.size > 0 || [...this.state.outbox.values()].some(({ seq, error }) => !seq && !error)
+    return this.#calls.size > 0 || this.state.lanes.waiting > 0
   }
 
   // Connections

@@ -28,6 +28,6 @@ export declare class ConversationList {
     total(key: string): Live<number>;
     /** @param {ListWindow} window */
     fill(window: ListWindow): void;
-    /** @param {string[]} [ids] the rows that may look different, besides those with waiting writes; all by default */
+    /** @param {string[]} [ids] the rows that may look different, besides those whose writes have changed; all by default */
     refresh(ids?: string[]): void;
 }

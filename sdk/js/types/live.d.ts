@@ -21,6 +21,17 @@ export declare class Live<T> {
     set(value: T): void;
 }
 /**
+ * A live value that is costly to build. Without a listener, it is built only when it is read.
+ * @template T
+ * @extends {Live<T>}
+ */
+export declare class Derived<T> extends Live<T> {
+    /** For the SDK: what it is built from has changed. */
+    invalidate: () => void;
+    /** @param {T} value the first one @param {() => T} build */
+    constructor(value: T, build: () => T);
+}
+/**
  * Calls a listener. Its mistakes are reported as its own, and stop nothing here.
  * @template T
  * @param {(value: T) => void} listener

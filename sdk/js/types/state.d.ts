@@ -1,3 +1,4 @@
+import { Lanes } from './lanes.js';
 export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
 export type Position = import('./types.js').Position;
@@ -25,6 +26,8 @@ export declare class State {
     conversations: Map<string, Conversation>;
     /** By place, in the order in which they were written. @type {Map<number, Outgoing>} */
     outbox: Map<number, Outgoing>;
+    /** The same entries by lane. */
+    lanes: Lanes;
     /** The listed conversations that this tab reads without being a member. @type {Map<string, Conversation>} */
     previews: Map<string, Conversation>;
     /** The stored drafts, by key. @type {Map<string, unknown>} */
@@ -49,10 +52,12 @@ export declare class State {
      * @param {import('./types.js').Item[]} items
      */
     isRankedBy(items: import('./types.js').Item[]): boolean;
-    /** The conversations that have waiting or refused writes, with their effect: what is on its way is the newest of its own. */
-    withPending(): Map<string, import("./types.js").Conversation>;
-    /** The writes other than messages that wait for a conversation. @param {string} [id] */
-    amendments(id?: string): import("./types.js").Outgoing[];
+    /** A conversation with the effect of its waiting and refused writes: what is on its way is the newest of its own. @param {string} id @returns {Conversation | undefined} */
+    withPending(id: string): Conversation | undefined;
+    /** The writes other than messages that wait for one message. @param {string} conversation @param {number} seq */
+    amendments(conversation: string, seq: number): import("./types.js").Outgoing[];
+    /** The IDs of the outbox's files. */
+    fileIds(): Set<string>;
     /** The conversation that a message goes to; none before the first one to somebody. @param {Target} target */
     find({ conversation, to }: Target): import("./types.js").Conversation | undefined;
     /** The conversation whose messages a list shows: the user's own, or else a preview. @param {Target} target */
