@@ -134,6 +134,8 @@ const FEATURES = {
     await ann.press('Close thread')
     await ann.log.getByText('A message is no longer available').waitFor()
     await ann.log.getByText('Noon').waitFor()
+    // A message is read after half a second on screen, and an unread row shows it in place of the draft.
+    await until('all is read', async () => !(await ann.summary()).unread)
     await ann.page.goto('about:blank')
     await ann.open({ hasList: true })
     await ann.sees('Draft: half a thought')
