@@ -110,6 +110,10 @@ impl Transport {
         let expected = self.inner.own.runs.as_ref().map(|runs| runs.expected_of(target));
         let handshake = match greet(&*connection, &self.inner.own).await {
             Ok(Answer::Hello(hello)) => Ok(hello),
+            // It is refused below. If its run were recorded, the node's earlier commits would count as that run's.
+            Ok(Answer::Greeting(greeting)) if check_store(node, &greeting.hello).is_err() => {
+                Ok(greeting.hello)
+            }
             Ok(Answer::Greeting(greeting)) => {
                 check_runs(&*connection, &self.inner.own, (target, &greeting), expected.as_ref())
                     .await
