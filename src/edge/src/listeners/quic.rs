@@ -222,13 +222,21 @@ impl Quic {
 
     /// The next complete buffered frame.
     fn frame(&mut self) -> Result<Option<Bytes>, FrameTooLarge> {
-        if self.buffer.is_empty()
-            && let Some(frame) = split_frame(&mut self.chunk)?
-        {
-            return Ok(Some(frame));
+        if self.buffer.is_empty() {
+            self.buffer = BytesMut::new();
+            if let Some(frame) = split_frame(&mut self.chunk)? {
+                return Ok(Some(frame));
+            }
         }
-        self.buffer.extend_from_slice(&std::mem::take(&mut self.chunk));
-        FrameDecoder.next(&mut self.buffer)
+        loop {
+            let frame = FrameDecoder.next(&mut self.buffer)?;
+            if frame.is_some() || self.chunk.is_empty() {
+                return Ok(frame);
+            }
+            // The decoder reserves one frame. The start of the next would double a buffer that the request then keeps.
+            let space = (self.buffer.capacity() - self.buffer.len()).clamp(1, self.chunk.len());
+            self.buffer.extend_from_slice(&self.chunk.split_to(space));
+        }
     }
 }
 
@@ -255,9 +263,6 @@ impl Link for Quic {
             }
             if self.partial_frame.has_timed_out(!self.buffer.is_empty(), self.read_timeout) {
                 return Poll::Ready(Inbound::Unreadable(CloseCode::TooSlow));
-            }
-            if self.buffer.is_empty() {
-                self.buffer = BytesMut::new();
             }
             // This future is cancel-safe.
             match ready!(pin!(self.recv.read_chunk(READ_CHUNK_BYTES, true)).poll(cx)) {
@@ -313,6 +318,8 @@ impl Link for Quic {
             // Let the closing frame arrive before the connection closes.
             let _ = timeout(linger, self.send.stopped()).await;
         }
+        // A closed connection keeps its unread bytes for several round trips, and no limit counts it.
+        let _ = self.recv.stop(close_code(code));
         self.connection.close(close_code(code), message.as_bytes());
     }
 }
