@@ -9,20 +9,22 @@ from __future__ import annotations
 import argparse
 import os
 import resource
+import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, closing
 from functools import partial
 from pathlib import Path
 
 from harness.disks import MIB, scratch
-from harness.nodes import Node
+from harness.nodes import Node, until
 from harness.wire import Device, Json
 
 from floods import box
 
-BUDGET_MIB, USERS, ROUNDS, THREADS = 128, 1_000, 10, 16
+BUDGET_MIB, USERS, ROUNDS, THREADS = 128, 1_000, 10, 64
 #: One message in so many has a file of 2 MiB.
 MESSAGES_PER_FILE = 50
+INDEX_LAG_S = 0.25
 QUIC_FLOOD = ["--users=500", "--connections=500", "--concurrency=500", "--body=60000"]
 
 
@@ -40,7 +42,10 @@ def exchange(node: Node, devices: list[Device], number: int) -> None:
         devices[sender].call("send", message)
         while devices[recipient].messages <= turn:
             devices[recipient].receive()
-        assert len(devices[recipient].call("search", {"text": word})["hits"]) == 1, word
+        # The index may lack what others wrote in the last quarter of a second.
+        time.sleep(INDEX_LAG_S)
+        search = partial(devices[recipient].call, "search", {"text": word})
+        until(f"{word} is found", lambda: len(search()["hits"]) == 1)
         for file in message.get("files", []):
             assert api.request_once("GET", f"/v1/files/{file}")[1] == content
 
