@@ -189,10 +189,10 @@ async fn cluster() -> (Arc<Net>, Replica) {
 
 #[tokio::test]
 async fn a_leader_and_a_follower_that_meet_with_different_histories_both_stop() {
-    let ((first, first_leader), (second, mut leader)) = (cluster().await, cluster().await);
+    let ((first, _), (second, mut leader)) = (cluster().await, cluster().await);
     first.offline.store(false, Ordering::Relaxed);
     for _ in 0..50 {
-        first_leader.propose(Vec::new(), Instant::now() + DEADLINE).await.unwrap();
+        first.write(&[1, 2, 3]).await;
     }
     let follower = first.of(LAGGING);
     assert!(follower.wait_applied(50, Instant::now() + DEADLINE).await);

@@ -47,8 +47,13 @@ impl Net {
     pub(crate) async fn initialize(&self) -> NodeId {
         self.offline.store(true, Relaxed);
         self.of(1).initialize(super::three_voters()).await.unwrap();
+        self.write(&[1, 2]).await
+    }
+
+    /// Commits an entry at whichever of these nodes leads, and returns that node.
+    pub(crate) async fn write(&self, nodes: &[NodeId]) -> NodeId {
         eventually("a leader", async || {
-            for id in [1, 2] {
+            for &id in nodes {
                 if self.of(id).propose(Vec::new(), Instant::now() + DEADLINE).await.is_ok() {
                     return Some(id);
                 }
