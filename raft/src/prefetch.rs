@@ -107,7 +107,8 @@ pub(crate) async fn for_entry(
     Ok(())
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(target_os = "linux")]
+#[cfg(test)]
 mod tests {
     use std::sync::mpsc;
     use std::thread;
