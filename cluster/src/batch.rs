@@ -241,8 +241,7 @@ impl<T> Batches<T> {
     /// Removes the oldest batch from the window once it completes. From now on, this many batches share its commit time.
     pub(crate) fn done(&mut self, batches_per_round: u32) {
         if let Some(sent) = self.in_flight.pop_front().filter(|sent| !sent.is_deferred) {
-            let latency = self.timing.latency().max(Timing::DEFAULT_LATENCY);
-            self.max_bytes = match sent.at.elapsed() > BACKLOG_LATENCIES * latency {
+            self.max_bytes = match sent.at.elapsed() > BACKLOG_LATENCIES * self.timing.allowed() {
                 true => BACKLOG_BYTES,
                 false => TARGET_BATCH_BYTES.min(self.max_bytes + sent.size.bytes),
             };

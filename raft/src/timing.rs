@@ -43,7 +43,7 @@ impl Timing {
     }
 
     /// The latency from which timers are derived. Below the default, a busy CPU would be mistaken for a failure.
-    pub(crate) fn allowed(self) -> Duration {
+    pub fn allowed(self) -> Duration {
         if planted::is(Bug::TimersNotScaled) {
             return Self::DEFAULT_LATENCY;
         }

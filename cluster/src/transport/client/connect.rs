@@ -108,13 +108,14 @@ impl Transport {
     ) -> Result<Arc<OpenConnection>, String> {
         let connection = self.inner.link.connect(target, address).await?;
         let expected = self.inner.own.runs.as_ref().map(|runs| runs.expected_of(target));
+        let check_folder = |hello: &_| {
+            check_store(node, hello).inspect_err(|reason| self.log_refusal(target, reason))
+        };
         let handshake = match greet(&*connection, &self.inner.own).await {
-            Ok(Answer::Hello(hello)) => Ok(hello),
-            // It is refused below. If its run were recorded, the node's earlier commits would count as that run's.
-            Ok(Answer::Greeting(greeting)) if check_store(node, &greeting.hello).is_err() => {
-                Ok(greeting.hello)
-            }
+            Ok(Answer::Hello(hello)) => check_folder(&hello).map(|()| hello),
             Ok(Answer::Greeting(greeting)) => {
+                // First: if another folder's run were recorded, the node's earlier commits would count as that run's.
+                check_folder(&greeting.hello).inspect_err(|_| connection.close())?;
                 check_runs(&*connection, &self.inner.own, (target, &greeting), expected.as_ref())
                     .await
                     .map(|()| greeting.hello)
@@ -138,11 +139,6 @@ impl Transport {
             Ok(_) => Err("unexpected response to the handshake".to_owned()),
         };
         let hello = handshake.inspect_err(|_| connection.close())?;
-        if let Err(reason) = check_store(node, &hello) {
-            connection.close();
-            self.log_refusal(target, &reason);
-            return Err(reason);
-        }
         *self.peer(target).refusal.lock() = None;
         let (address, last_answer) = (address.to_owned(), Mutex::new(Instant::now()));
         Ok(Arc::new(OpenConnection { connection, address, hello, last_answer }))
