@@ -5,6 +5,7 @@ import { downloadChunks, save, upload } from './backend-files.js'
 import { parse, path, readText, Transport } from './backend-http.js'
 import { backendChannel, readMessage } from './backend-stream.js'
 import { lost, RoostError } from './errors.js'
+import { randomId } from './random.js'
 import { firstData } from './reply.js'
 import { searchPage } from './search.js'
 import { Stream } from './stream.js'
@@ -108,7 +109,7 @@ export class Backend {
       managed,
       key,
       retention: ttl_ms === undefined ? undefined : { ttl_ms },
-      client_id: client_id || clientId(),
+      client_id: client_id || randomId(),
     })
     return created.conversation
   }
@@ -311,7 +312,7 @@ export class Backend {
    */
   async editMessage(conversation, seq, { body, data, version }) {
     if (body === undefined && data === undefined) throw new TypeError('an edit needs `body` or `data`')
-    const change = { ...(body !== undefined && bodyFields(body)), data, version, client_id: clientId() }
+    const change = { ...(body !== undefined && bodyFields(body)), data, version, client_id: randomId() }
     return (await this.request('PATCH', path('conversations', conversation, 'messages', seq), change)).version
   }
 
@@ -320,7 +321,7 @@ export class Backend {
    * @param {string} conversation @param {number} seq @param {{ body?: string }} [options]
    */
   async stop(conversation, seq, { body } = {}) {
-    const change = { body, interrupted: body === undefined, final: true, client_id: clientId() }
+    const change = { body, interrupted: body === undefined, final: true, client_id: randomId() }
     await this.request('PATCH', path('conversations', conversation, 'messages', seq), change)
   }
 
@@ -382,7 +383,7 @@ export class Backend {
    * @returns {Promise<any>} the operation's `ok`
    */
   async act(user, operation, fields = {}, { as_backend } = {}) {
-    const request = { [operation]: { ...fields, client_id: fields.client_id ?? clientId() } }
+    const request = { [operation]: { ...fields, client_id: fields.client_id ?? randomId() } }
     return this.request('POST', path('users', user, 'requests'), request, { as_backend })
   }
 
@@ -715,9 +716,6 @@ export class Backend {
   }
 }
 
-/** In the form of `randomId`, but faster: Node.js draws the bytes of many UUIDs at once. */
-const clientId = () => crypto.randomUUID().replaceAll('-', '')
-
 /**
  * Converts an iterable to an array. Rejects a string, which would be split into characters.
  * @param {Iterable<string>} values
@@ -772,7 +770,7 @@ function messageFields(
   if (body == null && !files?.length) throw new TypeError('a message needs a body or `files`')
   return {
     ...bodyFields(body ?? ''),
-    client_id: client_id || clientId(),
+    client_id: client_id || randomId(),
     content_type,
     ttl_ms,
     reply_to,

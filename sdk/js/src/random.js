@@ -9,8 +9,11 @@ export function getRandomValues(bytes) {
   else bytes.set(bytes.map((_, at) => (Math.random() * 256) ^ (Date.now() / 256 ** at)))
 }
 
-/** 128 random bits in hexadecimal. @param {Pick<import('./platform.js').Platform, 'getRandomValues'>} [source] */
+/** 32 hexadecimal digits, with at least 122 random bits. @param {Pick<import('./platform.js').Platform, 'getRandomValues'>} [source] */
 export function randomId(source = { getRandomValues }) {
+  // This is faster, since Node.js draws the bytes of many UUIDs at once.
+  if (source.getRandomValues === getRandomValues && typeof crypto !== 'undefined' && crypto.randomUUID)
+    return crypto.randomUUID().replace(/-/g, '')
   const bytes = new Uint8Array(16)
   source.getRandomValues(bytes)
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')

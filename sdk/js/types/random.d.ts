@@ -3,5 +3,5 @@
  * @param {Uint8Array<ArrayBuffer>} bytes
  */
 export declare function getRandomValues(bytes: Uint8Array<ArrayBuffer>): void;
-/** 128 random bits in hexadecimal. @param {Pick<import('./platform.js').Platform, 'getRandomValues'>} [source] */
+/** 32 hexadecimal digits, with at least 122 random bits. @param {Pick<import('./platform.js').Platform, 'getRandomValues'>} [source] */
 export declare function randomId(source?: Pick<import('./platform.js').Platform, 'getRandomValues'>): string;
