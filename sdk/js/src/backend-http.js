@@ -1,7 +1,7 @@
 // The backend client's HTTP transport. A failed request is retried at the next node until its deadline. Retries are
 // safe because every request that creates something has an idempotency key, its `client_id`.
 
-import * as nodeHttp from './backend-node.js'
+import { sendText } from './backend-node.js'
 import { pause } from './backoff.js'
 import { base } from './connection.js'
 import { closed, lost, RoostError } from './errors.js'
@@ -11,7 +11,6 @@ import { Tokens } from './token.js'
 
 /**
  * @typedef {import('./http.js').Init} Init
- * @typedef {import('./http.js').Exchange} Exchange
  * @typedef {Record<string, string | number | boolean | null | undefined>} Query
  * @typedef {object} Call
  * @property {object} [body]
@@ -21,6 +20,24 @@ import { Tokens } from './token.js'
  * @property {AbortSignal} [signal]
  */
 
+/**
+ * The part of a `Response` that `readText` and `HttpError` read.
+ * @typedef {object} Reply
+ * @property {boolean} ok
+ * @property {number} status
+ * @property {Pick<Headers, 'get'>} headers
+ * @property {{ getReader(): { read(): Promise<{ done: true, value?: unknown } | { done?: false, value: Uint8Array }> } } | null} body
+ */
+
+/**
+ * Sends one request, and resolves when the response headers arrive. `fetch` is such a function.
+ * @template Body
+ * @template {Reply} R
+ * @typedef {(url: string, request: { method?: string, headers: Record<string, string>, body?: Body, redirect: 'manual', signal: AbortSignal }) => Promise<R>} Send
+ */
+
+/** @template {Reply} R @typedef {Omit<import('./http.js').Exchange, 'response'> & { response: R }} Exchange */
+
 /** Inactivity timeouts before failing over to the next node, for API calls and for transfers, in milliseconds. */
 const [RESPONSE_MS, STALL_MS] = [5_000, 10_000]
 /** The backoff doubles this many times, up to about three seconds. */
@@ -29,7 +46,6 @@ const DOUBLINGS = 5
 const MAX_RESPONSE_BYTES = 16 << 20
 /** Error codes after which the request may still have taken effect. */
 const OUTCOME_UNKNOWN = ['lost', 'deadline_exceeded', 'internal']
-const NODE_FETCH = /** @type {typeof fetch} */ (/** @type {unknown} */ (nodeHttp.request))
 
 /** Builds an API path, percent-encoding each segment. @param {(string | number)[]} parts */
 export function path(...parts) {
@@ -61,7 +77,7 @@ export function parse(text) {
   }
 }
 
-/** Reads a response's body, and releases the connection. @param {Exchange} exchange @param {number} [limit] in bytes */
+/** Reads a response's body, and releases the connection. @param {Exchange<Reply>} exchange @param {number} [limit] in bytes */
 export async function readText({ response, within, end }, limit = MAX_RESPONSE_BYTES) {
   const [reader, decoder] = [response.body?.getReader(), new TextDecoder()]
   let [text, bytes] = ['', 0]
@@ -85,6 +101,9 @@ export class Transport {
   #tokens
   #renewable
   #timeout_ms
+  /** For API calls. @type {Send<string, Reply>} */
+  #sendText
+  /** For all other requests. @type {Send<BodyInit, Response>} */
   #fetch
   #closed = false
   /** In-flight requests and backoff sleeps, which `close` aborts. @type {Set<AbortController>} */
@@ -101,7 +120,8 @@ export class Transport {
     this.#renewable = typeof token !== 'string'
     this.#tokens = new Tokens(typeof token === 'string' ? token.trim() : async () => (await token()).trim())
     this.#timeout_ms = timeout_ms
-    this.#fetch = fetch
+    this.#sendText = fetch ?? sendText
+    this.#fetch = fetch ?? ((url, request) => globalThis.fetch(url, request))
   }
 
   /** Fails all requests, now and later. */
@@ -133,7 +153,7 @@ export class Transport {
       const target = withQuery(path, wait_s ? { ...query, wait: `${wait_s}s` } : query)
       const idle_ms = Math.min(RESPONSE_MS + wait_s * 1_000, Math.max(10, end_ms - performance.now()))
       try {
-        return parse(await readText(await this.open(target, init, signal, { idle_ms, isText: true })))
+        return parse(await readText(await this.#exchange(this.#sendText, target, init, signal, { idle_ms })))
       } catch (error) {
         if (!(error instanceof RoostError)) throw error
         // An earlier attempt, whose outcome was unknown, deleted the resource.
@@ -147,7 +167,9 @@ export class Transport {
 
   /** One node's JSON response, without retries. @param {string} node @param {string} path */
   async readAt(node, path) {
-    return parse(await readText(await this.open(path, {}, undefined, { node, idle_ms: RESPONSE_MS })))
+    return parse(
+      await readText(await this.#exchange(this.#fetch, path, {}, undefined, { node, idle_ms: RESPONSE_MS })),
+    )
   }
 
   /**
@@ -161,17 +183,26 @@ export class Transport {
 
   /**
    * Makes one attempt, and resolves when the response headers arrive.
-   * @param {string} path
-   * @param {Init} init
-   * @param {AbortSignal} [signal]
-   * @param {{ node?: string, idle_ms?: number, isText?: boolean }} [options] `isText`: the body is a string, and
-   *   only `readText` reads the response
-   * @returns {Promise<Exchange>}
+   * @param {string} path @param {Init} init @param {AbortSignal} [signal]
    */
-  async open(path, init, signal, options = {}) {
-    const { node = this.node, idle_ms = Math.min(STALL_MS, this.#timeout_ms), isText } = options
+  open(path, init, signal) {
+    return this.#exchange(this.#fetch, path, init, signal)
+  }
+
+  /**
+   * @template Body
+   * @template {Reply} R
+   * @param {Send<Body, R>} send
+   * @param {string} path
+   * @param {Omit<Init, 'body'> & { body?: Body }} init
+   * @param {AbortSignal} [signal]
+   * @param {{ node?: string, idle_ms?: number }} [options]
+   * @returns {Promise<Exchange<R>>}
+   */
+  async #exchange(send, path, init, signal, options = {}) {
+    const { node = this.node, idle_ms = Math.min(STALL_MS, this.#timeout_ms) } = options
     const { controller, end } = this.#begin(signal)
-    /** @type {Exchange['within']} */
+    /** @type {Exchange<R>['within']} */
     const within = async (step) => {
       const timer = setTimeout(() => controller.abort(new Error('no response')), idle_ms)
       try {
@@ -188,8 +219,7 @@ export class Transport {
     try {
       const token = await unlessAborted(this.#tokens.get(), controller.signal)
       const headers = { ...init.headers, authorization: `Bearer ${token}` }
-      const fetch = this.#fetch ?? (isText && nodeHttp.replacesFetch() ? NODE_FETCH : globalThis.fetch)
-      const request = fetch(node + path, { ...init, headers, redirect: 'manual', signal: controller.signal })
+      const request = send(node + path, { ...init, headers, redirect: 'manual', signal: controller.signal })
       const exchange = { response: await within(request), within, end }
       if (exchange.response.ok) return exchange
       const error = new HttpError(exchange.response, await readText(exchange))

@@ -1,29 +1,20 @@
 // The backend client's requests over `node:http`, which takes a fraction of the CPU time of Node.js's `fetch`.
 // The global agents keep connections alive, and follow `NODE_USE_ENV_PROXY` as `fetch` does.
 
-/**
- * The part of a `Response` that an API call reads.
- * @typedef {object} Reply
- * @property {boolean} ok
- * @property {number} status
- * @property {Pick<Headers, 'get'>} headers
- * @property {{ getReader(): { read(): Promise<IteratorResult<Uint8Array>> } }} body
- */
+/** @typedef {import('./backend-http.js').Reply} Reply */
 
 /** Other runtimes emulate `node:http` on top of their own `fetch`, if at all. */
 const IS_NODE = Boolean(globalThis.navigator?.userAgent?.startsWith('Node.js'))
 const ORIGINAL = globalThis.fetch
 
-/** Whether `request` can stand for the global `fetch`. It cannot once the application has replaced that. */
-export const replacesFetch = () => IS_NODE && globalThis.fetch === ORIGINAL
+/** @typedef {import('./backend-http.js').Send<string, Reply>} SendText */
 
-/**
- * Like `fetch` with a text body. It follows no redirect.
- * @param {string} url
- * @param {{ method?: string, headers: Record<string, string>, body?: unknown, signal: AbortSignal }} init
- * @returns {Promise<Reply>}
- */
-export const request = (url, { method, headers, body, signal }) =>
+/** Uses `node:http`, unless this is another runtime, or the application has replaced the global `fetch`. @type {SendText} */
+export const sendText = (url, request) =>
+  IS_NODE && globalThis.fetch === ORIGINAL ? overNode(url, request) : globalThis.fetch(url, request)
+
+/** @type {SendText} */
+const overNode = (url, { method, headers, body, signal }) =>
   new Promise((resolve, reject) => {
     signal.throwIfAborted()
     const { protocol, hostname, port, pathname, search } = new URL(url)

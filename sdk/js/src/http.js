@@ -30,7 +30,7 @@ const CODES = {
 
 /** A response with an error status. */
 export class HttpError extends RoostError {
-  /** @param {Response} response @param {string} body */
+  /** @param {{ status: number, headers: Pick<Headers, 'get'> }} response @param {string} body */
   constructor({ status, headers }, body) {
     const { code, message, retry, retry_after_ms, reason, values } = errorIn(body)
     super(

@@ -18,8 +18,11 @@ export type Exchange = {
 /** A response with an error status. */
 export declare class HttpError extends RoostError {
     status: number;
-    /** @param {Response} response @param {string} body */
-    constructor({ status, headers }: Response, body: string);
+    /** @param {{ status: number, headers: Pick<Headers, 'get'> }} response @param {string} body */
+    constructor({ status, headers }: {
+        status: number;
+        headers: Pick<Headers, 'get'>;
+    }, body: string);
 }
 /** @param {AbortSignal} [signal] */
 export declare function throwIfAborted(signal?: AbortSignal): void;
