@@ -27,8 +27,17 @@ const plainMembers = {
     }),
 }
 
+/**
+ * Leaves out the browser's way to measure pictures and recordings, which `wechat.js` replaces.
+ * @type {import('esbuild').Plugin}
+ */
+const withoutBrowserMedia = {
+  name: 'without-browser-media',
+  setup: ({ onLoad }) => onLoad({ filter: /[/\\]media\.js$/ }, () => ({ contents: 'export let examine' })),
+}
+
 await build({
-  plugins: [plainMembers],
+  plugins: [withoutBrowserMedia, plainMembers],
   mangleProps: /^private_/,
   absWorkingDir: fileURLToPath(new URL('.', import.meta.url)),
   entryPoints: ['src/wechat.js'],

@@ -1,8 +1,8 @@
-// One WebSocket to one node: requests with their answers, pushes, and whether the node still lives.
+// One WebSocket to one node: its handshake, requests with their answers, pushes, and whether the node still lives.
 
 import { lost, RoostError, refused } from './errors.js'
 import { MARKED } from './marks.js'
-import { Pulse } from './pulse.js'
+import { PATIENCE, Pulse } from './pulse.js'
 
 /**
  * @typedef {import('./platform.js').Platform} Platform
@@ -23,6 +23,11 @@ const LONGEST = 1_048_576
 const SHORT = 512
 /** After a change of network, a socket that is silent for this many milliseconds is replaced. */
 export const PROBE_MS = 2_000
+/** How long a handshake may take if the link may be slow. */
+const SLOW_HANDSHAKE_MS = 4_000
+
+/** @param {string} node @param {string} [reason] */
+const noAnswer = (node, reason) => lost(`no answer from ${node}${reason ? `: ${reason}` : ''}`)
 
 export class Connection {
   /** @type {Map<number, Asked>} */
@@ -82,8 +87,7 @@ export class Connection {
         // On phones, closing a socket that is not open yet may do nothing.
         socket.onopen = () => socket.close()
         socket.close()
-        const message = `no answer from ${node}${event?.reason ? `: ${event.reason}` : ''}`
-        reject(new RoostError('lost', message, { retry: true }))
+        reject(noAnswer(node, event?.reason))
       }
       const timer = setTimeout(fail, patience)
       abandoned?.then(() => socket.onclose === fail && fail(undefined))
@@ -175,6 +179,90 @@ export class Connection {
       if (this.#trouble === TROUBLE) this.end(lost('the node cannot serve now'))
     }
     if (!this.#asked.size && this.isSettled()) this.pulse.relax(now)
+  }
+}
+
+/**
+ * Opens a socket to the first node that responds. A dead node and a slow link look the same at first, so the caller goes
+ * on to the next node early, while the handshakes that have begun continue.
+ */
+export class Dialer {
+  /** Each ends a handshake in progress. @type {Set<() => void>} */
+  #attempts = new Set()
+  /** The socket that opened first, until `dial` returns it. @type {{ node: string, connection: Connection } | undefined} */
+  #opened
+  /** That of the last connection, which has measured the link. @type {Pulse | undefined} */
+  #pulse
+  #endWait = () => {}
+  #parts
+  #pushed
+  #onOpen
+
+  /**
+   * @param {{ Socket: typeof WebSocket, platform: Platform }} parts
+   * @param {(push: any) => void} pushed
+   * @param {() => void} onOpen a socket is ready for `dial`
+   */
+  constructor(parts, pushed, onOpen) {
+    this.#parts = parts
+    this.#pushed = pushed
+    this.#onOpen = onOpen
+  }
+
+  /**
+   * Begins a handshake with a node, and returns the first socket that opens, which may be that of an earlier call.
+   * Fails if this node refuses, or none responds in time.
+   * @param {string} node
+   * @param {number} patience in milliseconds
+   * @param {Promise<void>} abandoned ends all handshakes, and the call returns nothing
+   */
+  async dial(node, patience, abandoned) {
+    if (this.#opened?.connection.why) this.#opened = undefined
+    if (!this.#opened) {
+      /** @type {ReturnType<typeof setTimeout> | undefined} */
+      let timer
+      await new Promise((resolve, reject) => {
+        timer = setTimeout(() => reject(noAnswer(node)), patience)
+        this.#endWait = () => resolve(undefined)
+        abandoned.then(resolve)
+        this.#attempt(node, patience).catch(reject)
+      }).finally(() => clearTimeout(timer))
+    }
+    const opened = this.#opened
+    this.#opened = undefined
+    this.cancel()
+    return opened
+  }
+
+  /** Ends all handshakes, and closes a socket that `dial` has not returned. */
+  cancel() {
+    for (const end of this.#attempts) end()
+    this.#attempts.clear()
+    this.#opened?.connection.end()
+    this.#opened = undefined
+  }
+
+  /** @param {string} node @param {number} patience */
+  async #attempt(node, patience) {
+    const { Socket, platform } = this.#parts
+    const began = platform.now()
+    // A browser makes one handshake at a time with an address, such as a proxy's. So on a link that is known to be
+    // fast, a silent one must make way for the next.
+    const limit = this.#pulse?.patience === PATIENCE ? patience : Math.max(patience, SLOW_HANDSHAKE_MS)
+    let end = () => {}
+    const ended = new Promise((resolve) => (end = () => resolve(undefined)))
+    this.#attempts.add(end)
+    try {
+      const connection = await Connection.open(node, Socket, platform, limit, this.#pushed, ended)
+      if (this.#opened || !this.#attempts.has(end)) return connection.end()
+      this.#pulse = connection.pulse
+      this.#pulse.patience = Math.max(patience, Math.min(platform.now() - began, limit))
+      this.#opened = { node, connection }
+      this.#endWait()
+      this.#onOpen()
+    } finally {
+      this.#attempts.delete(end)
+    }
   }
 }
 

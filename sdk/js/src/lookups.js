@@ -4,8 +4,8 @@
 // Under `until_delivered` retention, the server deletes a message once all devices have acknowledged it.
 // So up to `keptTo(row)` this device may have the only copy, which must survive every reload.
 
-import { conversation, isSkipped, keptTo, unknown } from './items.js'
-import { matchesRetention, retentionDiffers, withRetention } from './review.js'
+import { conversation, isSkipped, keptTo, takeOver, unknown } from './items.js'
+import { matchesRetention, ranked, retentionDiffers, withRetention } from './review.js'
 import { inBatches } from './watches.js'
 
 /**
@@ -17,6 +17,7 @@ import { inBatches } from './watches.js'
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Store['page']} ReadStored
  * @typedef {{ messages: Message[], from: number }} Page when paging backwards, `from` is the first `seq`, or 0 if nothing is older
+ * @typedef {{ conversations: object[], more: boolean, next?: string, mark?: string, applied?: number }} ListPage
  * @typedef {Conversation & { deleted_to: number }} Summary the server shows no message up to `deleted_to`
  */
 
@@ -25,18 +26,17 @@ export const CONCURRENCY = 32
 const RETENTION_SAMPLE = 50
 
 /**
- * Pages through the conversation list, most recently active first. The first page is about one screen.
- * @param {Connection} connection @param {string} user
+ * A page of the conversation list, most recently active first. The first is about one screen.
+ * @param {Connection} connection @param {string} [after] @returns {Promise<ListPage>}
  */
-async function* conversationPages(connection, user) {
+export const fetchListPage = (connection, after) =>
+  connection.request('conversations', { order: 'activity', after, limit: after ? 200 : 50, times: true })
+
+/** @param {Connection} connection @param {string} user @param {ListPage} [first] if it has been read */
+async function* conversationPages(connection, user, first) {
   for (let after; ;) {
-    /** @type {{ conversations: object[], more: boolean, next?: string }} */
-    const page = await connection.request('conversations', {
-      order: 'activity',
-      after,
-      limit: after ? 200 : 50,
-      times: true,
-    })
+    /** @type {ListPage} */
+    const page = (!after && first) || (await fetchListPage(connection, after))
     yield { rows: page.conversations.map((summary) => conversation(summary, user)), more: page.more }
     if (!page.more) return
     after = page.next
@@ -45,12 +45,13 @@ async function* conversationPages(connection, user) {
 
 /**
  * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [onPage]
+ * @param {ListPage} [first] the first page, if it has been read
  */
-export async function fetchConversations(connection, user, onPage) {
+export async function fetchConversations(connection, user, onPage, first) {
   /** @type {Map<string, Conversation>} */
   const listed = new Map()
   let isPaged = false
-  for await (const { rows, more } of conversationPages(connection, user)) {
+  for await (const { rows, more } of conversationPages(connection, user, first)) {
     for (const row of rows) listed.set(row.id, row)
     isPaged ||= more
     await onPage?.(rows, more)
@@ -254,4 +255,39 @@ export async function withDeletions(changes, summaries, before, readStored, now)
     messages = kept.map((message) => withRetention(message, old.retention, retention, now)).concat(messages)
   }
   return { ...changes, messages, recalled, reloaded }
+}
+
+/**
+ * Turns a run of the queue's items into one transaction. Asks the node, and resolves with the function that works out
+ * the changes when their turn has come.
+ * @param {{ state: import('./state.js').State, page: ReadStored, now: () => number }} parts
+ * @param {Connection} connection @param {Item[]} items
+ * @param {{ found: Conversation[], listed: Conversation[] }} missing see `fetchMissing`
+ * @param {{ mark?: string, applied?: number }} source the push or page that had the items
+ */
+export async function transactionFor({ state, page, now }, connection, items, { found, listed }, source) {
+  const shown = await fetchChanged(connection, items, state.user)
+  return async () => {
+    const taken = takeOver(state, items, found, await reacted(items, page), shown)
+    const changes = await withDeletions(taken, shown, state.conversations, page, now())
+    const review =
+      items.some(({ kind }) => kind === 'expired') || state.position?.review || state.isRankedBy(items)
+    const { mark, applied = state.position?.applied } = source
+    return {
+      ...changes,
+      conversations: ranked(listed, changes.conversations ?? [], state.conversations),
+      position: { ...state.position, after: items[items.length - 1].seq, mark, applied, review },
+    }
+  }
+}
+
+/** What is stored of the messages that items tell reactions to. @param {Item[]} items @param {ReadStored} page */
+async function reacted(items, page) {
+  const found = []
+  for (const { conversation = '', reaction } of items) {
+    if (!reaction) continue
+    const [message] = await page(conversation, reaction.seq + 1, 1)
+    if (message?.seq === reaction.seq) found.push(message)
+  }
+  return found
 }

@@ -13,7 +13,6 @@ import { web } from './platform.js'
 import { hasNewOwner } from './snapshot.js'
 import { State } from './state.js'
 import { sharedName } from './tabs.js'
-import { transactionFor } from './take.js'
 import { Tokens } from './token.js'
 
 /**
@@ -126,7 +125,7 @@ class Job {
         missing.map((id) => lookups.fetchConversation(connection, id, state.user)),
       )
       const found = rows.flatMap((row) => row ?? [])
-      const transaction = await transactionFor(parts, connection, run, { found, listed: [] }, page)
+      const transaction = await lookups.transactionFor(parts, connection, run, { found, listed: [] }, page)
       const taken = await transaction()
       // The application's listeners get these items through a replay.
       taken.position.replay ??= after

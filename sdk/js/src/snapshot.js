@@ -2,10 +2,10 @@
 //
 // A client takes a snapshot instead of applying its queue's items if it is new, if it is far behind, or if the queue
 // has a gap. Conversations in which the node reports no change keep their messages. Those of the others are fetched
-// again when they are displayed. See docs/clients.md.
+// again when they are displayed. The skipped items are replayed later. See docs/clients.md.
 
 import { RESTORED, UNKNOWN_DEVICE } from './errors.js'
-import { isPair, keptTo, readUpTo } from './items.js'
+import { isPair, keptTo, react, readUpTo } from './items.js'
 import * as lookups from './lookups.js'
 import { usersOf } from './names.js'
 import { isUnsafe } from './outbox.js'
@@ -16,9 +16,10 @@ import { matchesRetention, ranked, retentionDiffers } from './review.js'
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, resumed?: boolean, restored?: boolean,
  *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number },
- *   changes?: { messages?: string[], details?: string[] } }} Start the response to `connect`.
+ *   changes?: { messages?: string[], details?: string[] }, firstPage?: lookups.ListPage }} Start the response to `connect`.
  *   `head` and `tail` are the queue's bounds, `cursor` is this device's last acknowledged item, and
- *   `restored` means that the cluster was restored from a backup. `changes` are the conversations of the skipped items
+ *   `restored` means that the cluster was restored from a backup. `changes` are the conversations of the skipped items,
+ *   and `firstPage` is that of the list, if it was asked for with `connect`
  */
 
 /** Whether the store belongs to a deleted user whose name was reused. @param {import('./state.js').State} state @param {Start} start */
@@ -56,7 +57,8 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
   const skipsBacklog = tail - from > parts.maxBacklog
   const isUnknownDevice = state.position && !resumed && !restored && !cursor
   let isFirstPage = true
-  const listed = await lookups.fetchConversations(connection, state.user, async (rows, more) => {
+  /** @param {Conversation[]} rows @param {boolean} more */
+  const onPage = async (rows, more) => {
     if (isFirstPage) names.learn(await lookups.fetchProfiles(connection, [...new Set(rows.flatMap(usersOf))]))
     isFirstPage = false
     if (
@@ -69,7 +71,8 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
       preview(state, rows, { ...loginOf(state, start), after: from }, Boolean(start.changes)),
     )
     onPreview()
-  })
+  }
+  const listed = await lookups.fetchConversations(connection, state.user, onPage, start.firstPage)
   const isReusedId = (/** @type {Conversation} */ row) => {
     const { id, kind, name, version } = row
     const local = state.conversations.get(id)
@@ -196,4 +199,46 @@ function preview({ conversations: stored, position }, rows, first, skips) {
     messages: conversations.flatMap(({ last }) => last ?? []),
     reloaded: conversations.map(({ id }) => id),
   }
+}
+
+/**
+ * Replays one page of the items that a snapshot skipped, or ends the replay if nothing needs it. They are needed for the
+ * application's event listeners, and to apply edits, recalls and reactions to messages that only this device still has.
+ * The caller must not apply queue items concurrently.
+ * @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'page' | 'commit'>} parts
+ * @param {Connection} connection @param {boolean} hasListeners
+ */
+export async function replayPage({ state, page, commit }, connection, hasListeners) {
+  const { after = 0, replay } = state.position ?? {}
+  const isNeeded = hasListeners || [...state.conversations.values()].some(({ kept_to }) => kept_to)
+  /** @type {import('./types.js').Item[]} */
+  const items = isNeeded ? (await connection.request('pull', { after: replay, limit: 200 })).items : []
+  const replayed = items.filter(({ seq }) => seq <= after)
+  const reached = items[items.length - 1]?.seq ?? after
+  await commit(async () => {
+    const [rows, messages, recalled] = [
+      new Map(),
+      new Map(),
+      /** @type {import('./roost.js').Place[]} */ ([]),
+    ]
+    for (const { kind, conversation = '', message, reaction } of replayed) {
+      const [row, seq] = [state.conversations.get(conversation), (message ?? reaction)?.seq]
+      if (!row || !seq || seq > keptTo(row) || kind === 'message') continue
+      const key = `${conversation} ${seq}`
+      const old = messages.get(key) ?? (await page(conversation, seq + 1, 1))[0]
+      if (old?.seq !== seq) continue
+      if (kind === 'recall') recalled.push({ conversation, seq })
+      if (kind === 'edit') messages.set(key, { ...message, conversation })
+      if (reaction) messages.set(key, react(old, reaction, state.user))
+      rows.set(conversation, { ...row, review: true })
+    }
+    const position = { ...state.position, after, replay: reached < after ? reached : undefined }
+    return {
+      position,
+      conversations: [...rows.values()],
+      messages: [...messages.values()],
+      recalled,
+      replayed,
+    }
+  })
 }

@@ -6,7 +6,7 @@
 import { pause, sleep } from './backoff.js'
 import { Evictor, withSizes } from './cache.js'
 import { Calls } from './calls.js'
-import { Connection } from './connection.js'
+import { Dialer } from './connection.js'
 import { closed, lost, RESTORED } from './errors.js'
 import { isSkipped, keptTo, readBy, readUpTo, runs } from './items.js'
 import * as lookups from './lookups.js'
@@ -16,14 +16,13 @@ import { Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
 import { Purger } from './purger.js'
 import { reclaimCleared } from './reclaim.js'
-import { replayPage } from './replay.js'
 import { isUnconfirmed } from './review.js'
 import { Reviewer } from './reviewer.js'
-import { hasNewOwner, loginOf, takeSnapshot } from './snapshot.js'
-import { transactionFor } from './take.js'
+import { hasNewOwner, loginOf, replayPage, takeSnapshot } from './snapshot.js'
 import { Watches } from './watches.js'
 
 /**
+ * @typedef {import('./connection.js').Connection} Connection
  * @typedef {import('./errors.js').RoostError} RoostError
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
@@ -92,7 +91,8 @@ export class Sync {
   /** When each `connect` without a response was given up. It may still arrive, and replace its successor. @type {number[]} */
   #strays = []
   /** Ends the attempt to get a token and open a socket. */
-  #abandon = () => {}
+  #abandon = () => this.#dialer.cancel()
+  #dialer
   names = new Names()
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #ackTimer
@@ -138,6 +138,11 @@ export class Sync {
     }
     this.parts = parts
     this.state = state
+    this.#dialer = new Dialer(
+      parts,
+      (push) => this.#pushed(push),
+      () => this.#wake(),
+    )
     this.outbox = new Outbox(parts)
     this.#reviewer = new Reviewer(parts)
     this.purger = new Purger(parts)
@@ -366,14 +371,14 @@ export class Sync {
     this.#planReview()
     while (this.#running) {
       if (!this.#isNeeded) {
+        this.#dialer.cancel()
         // Set first: a listener of the status may make a call.
         const resumed = new Promise((resolve) => (this.#resume = () => resolve(undefined)))
         this.#tellStatus({ state: 'connecting' })
         await resumed
         continue
       }
-      const node = this.parts.nodes[this.#turn % this.parts.nodes.length]
-      const error = await this.#session(node).catch((error) => error)
+      const error = await this.#session().catch((error) => error)
       if (!this.#running) return
       if (!error) continue
       this.#strays = this.#strays.filter((at) => this.parts.platform.now() < at + STRAY_MS)
@@ -392,6 +397,7 @@ export class Sync {
   stop() {
     this.#running = false
     this.#abandon()
+    this.#dialer.cancel()
     this.#reviewer.stop()
     this.purger.use()
     this.#leave()
@@ -407,9 +413,9 @@ export class Sync {
     this.#opened?.end(why)
   }
 
-  /** Gets a token and opens a socket; nothing if the network changes meanwhile. @param {string} node */
-  async #dial(node) {
-    const { tokens, Socket, platform } = this.parts
+  /** Gets a token and opens a socket; nothing if the network changes meanwhile. */
+  async #dial() {
+    const { tokens, nodes, platform } = this.parts
     const [began, patience] = [platform.now(), PATIENCE * 2 ** Math.min(this.#round, 5)]
     let isAbandoned = false
     const abandoned = new Promise((resolve) => {
@@ -419,22 +425,24 @@ export class Sync {
     })
     try {
       const token = await Promise.race([tokens.get(), abandoned])
-      if (!token) return
-      const pushed = (/** @type {object} */ push) => this.#pushed(push)
-      return { token, connection: await Connection.open(node, Socket, platform, patience, pushed, abandoned) }
+      if (!token || !this.#running) return this.#dialer.cancel()
+      const opened = await this.#dialer.dial(nodes[this.#turn % nodes.length], patience, abandoned)
+      if (!opened) return
+      this.#turn = nodes.indexOf(opened.node)
+      return { token, ...opened }
     } catch (error) {
       if (!isAbandoned) throw error
     } finally {
-      this.#abandon = () => {}
+      this.#abandon = () => this.#dialer.cancel()
     }
   }
 
-  /** One connection, from its opening to its end. Returns why another node is to be tried. @param {string} node */
-  async #session(node) {
+  /** One connection, from its opening to its end. Returns why another node is to be tried. */
+  async #session() {
     const { tokens, state, kind, platform, maxBacklog, logouts } = this.parts
-    const dialled = await this.#dial(node)
+    const dialled = await this.#dial()
     if (!dialled) return
-    const { token, connection } = dialled
+    const { token, node, connection } = dialled
     /** @type {(ReturnType<typeof setTimeout> | undefined)[]} */
     let [renewal, replaying] = []
     try {
@@ -448,7 +456,7 @@ export class Sync {
       this.#isDeclaredHidden = this.parts.isHidden()
       const position = state.position
       const { after, mark, cache_mark, applied } = position ?? {}
-      const answer = await connection
+      const connected = connection
         .request('connect', {
           token,
           device: { id: state.device, kind },
@@ -464,9 +472,15 @@ export class Sync {
           if (error.code === 'lost') this.#strays.push(platform.now())
           throw error
         })
+      // A new device needs the list whatever the response is, so it saves a round trip. A refusal costs only that.
+      const listed = position ? undefined : lookups.fetchListPage(connection).catch(() => undefined)
+      const answer = await connected
       connection.pulse.connected(platform.now())
       this.#marks.connected(state.position, answer)
       tokens.ahead_ms = answer.server_time_ms - Date.now()
+      answer.firstPage = await listed
+      // It may have arrived before `connected` above, which drops the marks that were read.
+      if (answer.firstPage) this.#marks.read(answer.firstPage)
       if (!this.#running) return
       await logouts.reclaim(() => connection.request('set_push', { token: null }))
       logouts.flush()
@@ -627,7 +641,7 @@ export class Sync {
     const { state, parts } = this
     const missing = await lookups.fetchMissing(connection, items, state, this.#absent)
     const sources = { state, page: parts.page, now: () => this.#reviewer.now }
-    const transaction = await transactionFor(sources, connection, items, missing, { mark, applied })
+    const transaction = await lookups.transactionFor(sources, connection, items, missing, { mark, applied })
     const mayHide = (/** @type {Item} */ { kind, message }) =>
       kind === 'expired' || (kind === 'recall' && message?.sender === state.user)
     await parts.commit(() => {

@@ -53,5 +53,34 @@ export declare class Connection {
     /** Checks that the node is alive. Tabs that are not hidden call it for one whose timers are late. */
     look: () => void;
 }
+/**
+ * Opens a socket to the first node that responds. A dead node and a slow link look the same at first, so the caller goes
+ * on to the next node early, while the handshakes that have begun continue.
+ */
+export declare class Dialer {
+    #private;
+    /**
+     * @param {{ Socket: typeof WebSocket, platform: Platform }} parts
+     * @param {(push: any) => void} pushed
+     * @param {() => void} onOpen a socket is ready for `dial`
+     */
+    constructor(parts: {
+        Socket: typeof WebSocket;
+        platform: Platform;
+    }, pushed: (push: any) => void, onOpen: () => void);
+    /**
+     * Begins a handshake with a node, and returns the first socket that opens, which may be that of an earlier call.
+     * Fails if this node refuses, or none responds in time.
+     * @param {string} node
+     * @param {number} patience in milliseconds
+     * @param {Promise<void>} abandoned ends all handshakes, and the call returns nothing
+     */
+    dial(node: string, patience: number, abandoned: Promise<void>): Promise<{
+        node: string;
+        connection: Connection;
+    } | undefined>;
+    /** Ends all handshakes, and closes a socket that `dial` has not returned. */
+    cancel(): void;
+}
 /** What a node's HTTP paths are appended to. @param {string} node `host:port` or a URL */
 export declare function base(node: string): string;
