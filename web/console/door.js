@@ -1,5 +1,6 @@
 // The console without a session: why there is none, and how to sign in. It also ends a session.
 
+import { within } from '../../sdk/backoff.js'
 import { noteRefusal } from '../shared/browser.js'
 import { el, logo } from '../shared/dom.js'
 import { languageButton, live, onLanguage } from '../shared/language.js'
@@ -15,17 +16,23 @@ import { say } from './words.js'
 /** Why a session has ended; `left` by a sign-out in this browser. @typedef {import('../shared/obstacles.js').Obstacle | 'left'} Ending */
 
 /** How long a sign-out waits to learn whether the page can be loaded again. */
-const PROBE_MS = 3_000
+const PATIENCE_MS = 3_000
+/** How long the request that tells it may take. */
+const PROBE_MS = 20_000
 
 const session = new AbortController()
 /** Is aborted when the session ends. */
 export const sessionEnd = session.signal
+let isReloading = false
 
 /** A reload without a node would show the browser's error page. @param {Ending} ending */
 async function reloadIfServed(ending) {
   const request = { cache: /** @type {const} */ ('no-store'), signal: AbortSignal.timeout(PROBE_MS) }
   const response = await fetch(location.pathname, request).catch(() => undefined)
   if (!response?.ok) return false
+  // A second reload would cancel the first.
+  if (isReloading) return true
+  isReloading = true
   // The address may have changed meanwhile, which drops the state.
   history.replaceState({ ending }, '')
   location.reload()
@@ -46,7 +53,7 @@ async function endSession(ending, end) {
   await end()
   // A request that still runs must not make the browser ask.
   addEventListener('beforeunload', (event) => event.stopImmediatePropagation(), { capture: true })
-  if (await reloadIfServed(ending)) return
+  if (await within(PATIENCE_MS, reloadIfServed(ending))) return
   document.title = 'Roost'
   showDoor()
   keepTrying(() => reloadIfServed(ending))
@@ -55,8 +62,8 @@ async function endSession(ending, end) {
 /** Signs this browser out. */
 export const leave = () => endSession('left', signOut)
 
-/** Another tab or the chat has signed this browser out. */
-export const followSignOut = () => endSession('left', () => {})
+/** Another tab or the chat has signed this browser out. @param {Promise<void>} revoked */
+export const followSignOut = (revoked) => endSession('left', () => revoked)
 
 /** A node has refused the session's token. @param {import('./api.js').ApiError} error */
 export const followRefusal = (error) =>
@@ -96,7 +103,8 @@ export function showDoor(failure) {
   }
 
   function draw() {
-    const hasProvider = options?.provider_pages.includes('console')
+    // The page on which a session has ended is about to reload, which would cancel a sign-in.
+    const hasProvider = !sessionEnd.aborted && options?.provider_pages.includes('console')
     const problem = failure ?? outage
     const main = el(
       'main',

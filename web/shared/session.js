@@ -2,7 +2,7 @@
 //
 //   const session = await signIn('console')      or 'chat', for the demo
 //   if (!session) …                              no link and no session: say how to get a link
-//   onSignOut(() => location.reload())           the console: another tab or page has signed this browser out
+//   onSignOut((revoked) => …)                    the console: another tab or page has signed this browser out
 //   await signOut()                              the console: ends its token and the chat's, also once the network is back
 //   forget('console')                            drops a session that a node has refused
 //
@@ -70,9 +70,12 @@ function followSignOut() {
   return revoke({ token: session.token, nodes: session.nodes, path: '/v1/session' })
 }
 
-/** @param {() => void} listener */
+/** @param {(revoked: Promise<void>) => void} listener `revoked` resolves once the token has ended, or no node responds soon */
 export function onSignOut(listener) {
-  const check = () => followSignOut() && listener()
+  const check = () => {
+    const revoked = followSignOut()
+    if (revoked) listener(revoked)
+  }
   browser.onChange(check)
   // A page in the back-forward cache gets no events.
   addEventListener('pageshow', check)
