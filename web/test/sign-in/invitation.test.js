@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { photo, sample } from '../samples.js'
 import { ALL, audit, PLAIN, until, visit } from '../support.js'
+import { startNetwork } from './network.js'
 import {
   accept,
-  cable,
   connection,
   deviceIn,
   heading,
@@ -189,17 +189,16 @@ test('a sign-out ends all tabs and the token, and leaves no messages', async () 
   await signedInAs(tab, 'Eli')
 })
 
-test('a sign-out without a network ends the token once that is back, also after a reload', async () => {
-  const page = await join('kim', 'Kim', { serviceWorkers: 'block' })
-  const network = await cable(page)
-  await signedInAs(page, 'Kim')
+test('a sign-out without a network ends the token once that is back, also after a reload', async (test) => {
+  const network = await startNetwork(test)
+  const page = await join('kim', 'Kim', network.options)
   const { token } = (await storedIn(page)).session
-  await network.cut()
+  network.cut()
   await signOut(page)
   await page.reload()
   await page.getByText('The server learns of the sign-out').waitFor()
   assert.equal(await statusWith(token), 200)
-  await network.mend()
+  await network.mend(page)
   await until('the token has ended', async () => (await statusWith(token)) === 401)
   await page.getByRole('alert').waitFor({ state: 'detached' })
   await until('it is forgotten', async () => !/eyJ/.test(await page.evaluate('JSON.stringify(localStorage)')))
@@ -253,10 +252,9 @@ test("a suspension stops the user's page, and the device continues once it is li
   await signedInAs(page, 'Gus')
 })
 
-test('unsent messages wait for their author, and the next person at the browser gets none of them', async () => {
-  const page = await visit(browser, await invite('hal', 'Hal'), { serviceWorkers: 'block' })
-  const network = await cable(page)
-  await accept(page, 'Hal')
+test('unsent messages wait for their author, and the next person at the browser gets none of them', async (test) => {
+  const network = await startNetwork(test)
+  const page = await join('hal', 'Hal', network.options)
   const device = await deviceIn(page)
   await startChat(page, 'ann', 'Ann Lee')
   await write(page, 'Sent in time')
@@ -270,11 +268,11 @@ test('unsent messages wait for their author, and the next person at the browser 
 
   /** Ends Hal's token with a message in the outbox. @param {string} text */
   async function endWith(text) {
-    await network.cut()
+    network.cut()
     await connection(page, 'connecting')
     await write(page, text)
     await cluster.call('POST', '/v1/users/hal/sign-out')
-    await network.mend()
+    await network.mend(page)
     await heading(page, 'You were signed out')
   }
 
@@ -306,15 +304,14 @@ test('unsent messages wait for their author, and the next person at the browser 
   await until("Ivy's token has ended", async () => (await statusWith(token)) === 401)
 })
 
-test('the next person with a deleted user’s ID gets nothing of what waited in the browser', async () => {
-  const page = await join('jo', 'Jo', { serviceWorkers: 'block' })
-  const network = await cable(page)
-  await signedInAs(page, 'Jo')
+test('the next person with a deleted user’s ID gets nothing of what waited in the browser', async (test) => {
+  const network = await startNetwork(test)
+  const page = await join('jo', 'Jo', network.options)
   await startChat(page, 'ann', 'Ann Lee')
-  await network.cut()
+  network.cut()
   await write(page, 'The old secret')
   await cluster.call('DELETE', '/v1/users/jo?messages=remove')
-  await network.mend()
+  await network.mend(page)
   await heading(page, 'Your account was deleted')
   assert.deepEqual(await databases(page), [])
 })

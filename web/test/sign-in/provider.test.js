@@ -5,10 +5,10 @@ import { readFile } from 'node:fs/promises'
 import { after, test } from 'node:test'
 import { sample } from '../samples.js'
 import { audit, nightly, until, visit } from '../support.js'
+import { startNetwork } from './network.js'
 import { CLIENT, logIn, OidcProvider } from './oidc-provider.js'
 import {
   accept,
-  cable,
   connection,
   copiesIn,
   heading,
@@ -39,6 +39,7 @@ await roost(
   ...['--client-id', CLIENT.id, '--client-secret', CLIENT.secret, '--users', 'staff', '--admins', 'it'],
 )
 await roost('policy', 'directory=anyone')
+const CONSOLE_SIGN_IN = 'Sign in with your organization’s account'
 
 /** @param {string} account @param {string} [at] the origin at which the person begins @param {import('playwright-core').BrowserContextOptions} [options] */
 async function signIn(account, at = origin, options = {}, fragment = '') {
@@ -205,11 +206,10 @@ test('the provider asks again after a sign-out here or elsewhere, and after a gu
   await signedInAs(page, 'Bob Ray')
 })
 
-test('a sign-in that has run out needs the network but no credentials, and each refusal has its way on', async () => {
-  const page = await signIn('dee', origin, { serviceWorkers: 'block' })
-  const network = await cable(page)
-  await signedInAs(page, 'Dee')
-  await network.cut()
+test('a sign-in that has run out needs the network but no credentials, and each refusal has its way on', async (test) => {
+  const network = await startNetwork(test)
+  const page = await signIn('dee', origin, network.options)
+  network.cut()
   await page.evaluate(() => {
     const stored = JSON.parse(localStorage['roost-team-1'])
     stored.session.expires_at_ms = 0
@@ -224,7 +224,7 @@ test('a sign-in that has run out needs the network but no credentials, and each 
     json: { error: { code: 'unauthorized', message: '', reason } },
   })
   await page.route('**/v1/sign-in/devices', (route) => route.fulfill(refusal('token_expired')))
-  await network.mend()
+  await network.mend(page)
   await page.getByRole('alert').waitFor({ state: 'detached' })
 
   // The node's part is tested with stand-ins for real providers.
@@ -264,7 +264,7 @@ test('a sign-in that has run out needs the network but no credentials, and each 
 
 test("the console admits the administrators' group for one tab, and a sign-out holds for both pages", async () => {
   const page = await visit(browser, `${origin}/console#/invite`)
-  const signIn = () => press(page, 'Sign in with your organization’s account')
+  const signIn = () => press(page, CONSOLE_SIGN_IN)
   await signIn()
   await logIn(page, 'bob')
   await page.getByRole('alert').getByText('does not have access').waitFor()
@@ -308,6 +308,53 @@ test("the console admits the administrators' group for one tab, and a sign-out h
   await chat.goto(`${origin}/chat`)
   await press(chat, 'Sign in')
   await heading(chat, 'Provider')
+})
+
+test('after a sign-out elsewhere, the console offers a sign-in only once its token has ended and it has reloaded', async () => {
+  const page = await visit(browser, `${origin}/console#/invite`)
+  await press(page, CONSOLE_SIGN_IN)
+  await logIn(page, 'ann')
+  await page.getByText(`${origin}/chat, ${origin}/console`).waitFor()
+  const [revocation, probe] = [Promise.withResolvers(), Promise.withResolvers()]
+  /** @type {string[]} */
+  const events = []
+  await page.route('**/v1/session', (route) => {
+    events.push('revocation')
+    return revocation.promise.then(() => route.fallback())
+  })
+  await page.route('**/console', async (route) => {
+    if (!route.request().isNavigationRequest()) await probe.promise
+    await route.fallback().catch(() => {})
+  })
+  // Timers run only when the test says so, and a fetch is noted before the page can go on.
+  await page.clock.install()
+  await page.clock.pauseAt(Date.now() + 60_000)
+  await page.evaluate(`{
+    const original = fetch
+    self.probes = 0
+    fetch = (url, init) => ((probes += url === '/console'), original(url, init))
+  }`)
+  const other = await page.context().newPage()
+  await other.goto(`${origin}/healthz`)
+  await other.evaluate(() => {
+    const stored = JSON.parse(localStorage['roost-browser-1'])
+    localStorage['roost-browser-1'] = JSON.stringify({ ...stored, signOuts: 1, needsCredentials: true })
+  })
+  await until('the token is being ended', () => events.length)
+  assert.equal(await page.evaluate('probes'), 0)
+
+  revocation.resolve(undefined)
+  await until('the page is asked for', () => page.evaluate('probes'))
+  const options = page.waitForResponse('**/v1/sign-in')
+  await page.clock.resume()
+  await (await options).finished()
+  await audit(page, 'console-before-reload')
+  assert.equal(await page.getByRole('button', { name: CONSOLE_SIGN_IN }).count(), 0)
+
+  probe.resolve(undefined)
+  await press(page, CONSOLE_SIGN_IN)
+  await logIn(page, 'ann')
+  await page.getByText(`${origin}/chat, ${origin}/console`).waitFor()
 })
 
 nightly('without a quorum the chat says so, and continues by itself', async () => {

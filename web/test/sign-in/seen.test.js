@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until, visit } from '../support.js'
-import { accept, cable, heading, openChat, press, sees, setUpTeam, signedInAs } from './support.js'
+import { startNetwork } from './network.js'
+import { accept, heading, openChat, press, sees, setUpTeam, signedInAs } from './support.js'
 
 /** @typedef {import('playwright-core').Page} Page */
 
@@ -264,14 +265,13 @@ test('people are found with one request and shown with their IDs, also for a men
   assert.equal(queries.at(-1)?.get('conversation'), conversation)
 })
 
-test('without a network, a chat says what is missing, and a dialog changes nothing unless it says that its request continues', async () => {
+test('without a network, a chat says what is missing, and a dialog changes nothing unless it says that its request continues', async (test) => {
   await invite('hal', 'hal')
   for (const body of ['one', 'two', 'three']) await cluster.act('boss', 'send', { to: 'hal', body })
-  const page = await join('hal', { serviceWorkers: 'block' })
-  const network = await cable(page)
-  await signedInAs(page, 'hal')
+  const network = await startNetwork(test)
+  const page = await join('hal', network.options)
   await page.getByRole('option', { name: 'three' }).waitFor()
-  await network.cut()
+  network.cut()
   await openChat(page, 'three')
   const missing = page.getByText('Earlier messages need a connection')
   await missing.waitFor()
@@ -283,7 +283,7 @@ test('without a network, a chat says what is missing, and a dialog changes nothi
   await page.getByText('There is no connection, so nothing was changed').waitFor()
   await press(page, 'Create')
   await press(page, 'Cancel')
-  await network.mend()
+  await network.mend(page)
   await sees(page, 'one')
   assert.equal(await missing.count(), 0)
 
@@ -297,8 +297,8 @@ test('without a network, a chat says what is missing, and a dialog changes nothi
   await page.keyboard.press('Escape')
   await page.getByRole('dialog').waitFor({ state: 'detached' })
   await page.evaluate('void (WebSocket.prototype.send = window.send)')
-  await network.cut()
-  await network.mend()
+  network.cut()
+  await network.mend(page)
   await page.getByRole('dialog').getByText('You do not have permission').waitFor()
   assert.equal(await page.getByLabel('Channel name').inputValue(), 'Second mutiny')
   await press(page, 'Cancel')

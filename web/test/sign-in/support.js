@@ -113,33 +113,6 @@ export const storedIn = (page) => page.evaluate('JSON.parse(localStorage["roost-
 /** The browser's device ID. @param {Page} page @returns {Promise<string>} */
 export const deviceIn = (page) => page.evaluate('JSON.parse(localStorage["roost-browser-1"]).device')
 
-/**
- * Lets a test cut a page's network, which the browser's offline mode does not do to an open WebSocket.
- * It reloads the page, whose context must block service workers. @param {Page} page
- */
-export async function cable(page) {
-  let isCut = false
-  /** @type {import('playwright-core').WebSocketRoute[]} */
-  const sockets = []
-  await page.routeWebSocket(/./, (socket) => {
-    if (isCut) return socket.close()
-    sockets.push(socket)
-    socket.connectToServer()
-  })
-  await page.route('**/v1/**', (route) => (isCut ? route.abort() : route.fallback()))
-  await page.reload()
-  return {
-    async cut() {
-      isCut = true
-      for (const socket of sockets.splice(0)) await socket.close()
-    },
-    async mend() {
-      isCut = false
-      await page.evaluate('dispatchEvent(new Event("online"))')
-    },
-  }
-}
-
 /** The names of the service worker's complete copies of the page. @param {Page} page @returns {Promise<string[]>} */
 export const copiesIn = (page) =>
   page.evaluate(async () => {
