@@ -30,7 +30,8 @@ const PENDING = `roost-sign-in${PREFIX}`
 const [START, START_ANEW] = ['#sign-in', '#sign-in-anew']
 
 const returned = new URLSearchParams(location.search)
-const isReturn = returned.has('code') || returned.has('error')
+/** Whether the provider has sent the browser to this page. */
+export const isReturn = returned.has('code') || returned.has('error')
 /** What follows the `#` of an address within a page, such as `/c/1`. */
 const pathIn = (/** @type {string} */ fragment) => /\/.*/.exec(fragment)?.[0] ?? ''
 const handedOver = [START, START_ANEW].find((fragment) => fragment + pathIn(location.hash) === location.hash)

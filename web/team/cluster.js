@@ -5,6 +5,7 @@ import { PREFIX, withOwnNode } from '../shared/address.js'
 import { browser } from '../shared/browser.js'
 import { ask, RequestError } from '../shared/nodes.js'
 import { readOptions } from '../shared/provider.js'
+import { Socket } from './early-socket.js'
 import { read, update } from './stored.js'
 
 export const DEVICES_PATH = '/v1/sign-in/devices'
@@ -41,4 +42,4 @@ export const call = async (user, method, path, signal) =>
 
 /** @param {string} user @param {string} device */
 export const openClient = (user, device) =>
-  new Roost({ nodes: nodes(), name: PREFIX, user, device, token: () => tokenOf(user) })
+  new Roost({ nodes: nodes(), name: PREFIX, user, device, token: () => tokenOf(user), WebSocket: Socket })

@@ -2,11 +2,12 @@
 
 import { browser, hasSignedOutSince } from '../shared/browser.js'
 import { el } from '../shared/dom.js'
-import { finishSignIn, isHandedOver, takeOver } from '../shared/provider.js'
+import { finishSignIn, isHandedOver, isReturn, takeOver } from '../shared/provider.js'
 import { finishRevocations } from '../shared/revocations.js'
 import { chatView } from './chat.js'
 import { deviceOf, refreshOptions } from './cluster.js'
 import { doorView } from './door.js'
+import { openEarlySocket } from './early-socket.js'
 import {
   begin,
   clearAfterRefusal,
@@ -128,6 +129,7 @@ function show(failure) {
 }
 
 async function start() {
+  if (isReturn || invitationIn(location.hash)) openEarlySocket()
   finishRevocations()
   await finishLeaving()
   const { session: stored, isLinkSlow } = read()

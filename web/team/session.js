@@ -9,6 +9,7 @@ import { ask } from '../shared/nodes.js'
 import { obstacleOf } from '../shared/obstacles.js'
 import { finishRevocations, revoke } from '../shared/revocations.js'
 import { call, DEVICES_PATH, deviceOf, nodes, openClient } from './cluster.js'
+import { openEarlySocket } from './early-socket.js'
 import { read, update, updateSession } from './stored.js'
 import { endSubscription, stopNotifying } from './subscription.js'
 
@@ -38,6 +39,7 @@ export function invitationIn(link) {
 
 /** @param {string} invitation its secret */
 export async function redeem(invitation) {
+  openEarlySocket()
   // A later revocation of this device would end the new token too.
   await finishRevocations()
   const { session: before, attempt } = read()
