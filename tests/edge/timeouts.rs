@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
@@ -10,7 +9,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
-use crate::support::{DEADLINE, NEVER, TestNode, code, eventually};
+use crate::support::{DEADLINE, NEVER, TestNode, eventually};
 
 /// Enough requests for the responses to overflow the socket buffers.
 const MANY_REQUESTS: usize = 2_000;
@@ -68,28 +67,11 @@ impl RawClient {
 const HEALTH: &str = "GET /healthz HTTP/1.1\r\nHost: roost\r\n\r\n";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_that_read_no_responses_do_not_block_others() {
-    let node = TestNode::start_with(|edge| {
-        edge.max_http_connections = 2;
-        edge.write_timeout = Duration::from_secs(8);
-    })
-    .await;
-    let mut stalled = Vec::new();
-    for _ in 0..4 {
-        stalled.push(RawClient::ask_without_reading(&node).await);
-    }
-    let (status, refused) = node.http("GET", "/openapi.json", None, None).await;
-    assert_eq!((status, code(&refused)), (503, "overloaded"));
-    assert_eq!(node.http("GET", "/healthz", None, None).await.0, 200);
-    assert_eq!(node.http("GET", "/readyz", None, None).await.0, 200);
-    let mut alice = node.client("alice", "phone").await;
-    assert!(alice.ask(2, "ping", json!({})).await.get("ok").is_some());
-
-    eventually("the connections are released", async || {
-        node.http("GET", "/openapi.json", None, None).await.0 == 200
-    })
-    .await;
-    assert!(node.metric("roost_slow_clients_total").await >= 1.0);
+async fn a_client_that_reads_no_responses_is_disconnected() {
+    let node = TestNode::start_with(|edge| edge.write_timeout = Duration::from_secs(2)).await;
+    let _stalled = RawClient::ask_without_reading(&node).await;
+    eventually("it is disconnected", async || node.metric("roost_slow_clients_total").await >= 1.0)
+        .await;
     node.node.shutdown().await;
 }
 

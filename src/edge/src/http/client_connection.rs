@@ -1,8 +1,8 @@
 //! The slot and timeouts of one HTTP connection.
 //!
 //! A connection starts in an arrival slot, and moves to an HTTP slot for its first costly request. So idle connections
-//! cannot starve others, and health checks work even when all HTTP slots are taken. Idle connections are evicted once
-//! others wait.
+//! cannot starve others, and health checks work even when all HTTP slots are taken. Once others wait, idle connections
+//! are evicted, and so are those of strangers who are slow to send or to read.
 
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -16,7 +16,7 @@ use axum::http::header::{ACCEPT, CONNECTION};
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use futures_util::task::AtomicWaker;
-use hyper::body::{Body as _, Incoming};
+use hyper::body::Incoming;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
@@ -44,6 +44,8 @@ use crate::listeners::wire::TlsFlag;
 const SLOT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a client may hold an arrival slot while others wait.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a stranger may keep an HTTP slot waiting while others need one.
+const STRANGER_TIMEOUT: Duration = Duration::from_millis(250);
 /// How often a streamed response that does not advance checks its lease.
 const LEASE_INTERVAL: Duration = Duration::from_secs(1);
 /// The retry delay for a client that got no slot.
@@ -116,12 +118,9 @@ impl HttpClient {
     }
 
     /// Answers a request.
-    pub(super) async fn answer(
-        self: Arc<Self>,
-        mut request: Request<Incoming>,
-    ) -> Result<Response, !> {
-        self.tracker.enter(Phase::Handling);
-        self.tracker.set_has_body(!request.body().is_end_stream());
+    pub(super) async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Result<Response, !> {
+        let mut request = request.map(|body| self.tracker.handle(body));
+        request.extensions_mut().insert(self.tracker.clone());
         request.extensions_mut().insert(Connection(Arc::<Self>::downgrade(&self)));
         request.extensions_mut().insert(self.client_info.origin);
         let client =
@@ -187,16 +186,18 @@ impl HttpClient {
     fn limits(&self) -> (Option<Instant>, Option<Instant>) {
         let options = &self.context.options;
         let (phase, since) = self.tracker.now();
+        let awaits_stranger = self.tracker.awaits_stranger();
         let max = match phase {
             Phase::Idle => options.http_idle_timeout,
             Phase::ReadingHead => options.connect_timeout,
-            Phase::Handling => return (None, None),
+            Phase::Handling => return (awaits_stranger.then(|| since + STRANGER_TIMEOUT), None),
             Phase::Responding if self.tracker.is_transfer() => TRANSFER_TIMEOUT,
             Phase::Responding | Phase::Draining => options.write_timeout,
         };
         let evictable_at = match phase {
             _ if self.held.lock().is_provisional => Some(since + ARRIVAL_TIMEOUT),
             Phase::Idle => Some(since),
+            _ if awaits_stranger => Some(since + STRANGER_TIMEOUT),
             Phase::Draining => Some(since + ARRIVAL_TIMEOUT),
             _ => None,
         };
@@ -205,7 +206,7 @@ impl HttpClient {
 }
 
 /// The length of a request's target and headers. hyper lets a head past its limit through if it arrives in few reads.
-fn head_bytes(request: &Request<Incoming>) -> usize {
+fn head_bytes<B>(request: &Request<B>) -> usize {
     let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
     let headers = request.headers().iter();
     target + headers.map(|(name, value)| name.as_str().len() + value.len()).sum::<usize>()

@@ -32,6 +32,7 @@ use super::ApiError;
 use super::audit::SharedDetails;
 use super::files::{is_upload, tus};
 use super::memory::Claims;
+use super::phase::PhaseTracker;
 use super::route::Scoped;
 use crate::Context;
 use crate::limits::MAX_REQUEST_ID_BYTES;
@@ -66,6 +67,7 @@ pub(super) async fn require(
 ) -> Result<Response, ApiError> {
     let by = check(&context, rights, (request.method(), request.uri().path()), request.headers())
         .await?;
+    request.extensions().get().into_iter().for_each(PhaseTracker::authenticate);
     if let Some(details) = request.extensions().get::<SharedDetails>() {
         details.lock().by = Some((by.user.as_str().into(), by.rights));
     }

@@ -8,6 +8,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use bytes::Bytes;
+use hyper::body::{Body, Frame, Incoming, SizeHint};
 use parking_lot::Mutex;
 use roost_service::limits::MIN_TRANSFER_BYTES;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -41,6 +43,9 @@ pub(super) struct PhaseTracker(Arc<Mutex<State>>);
 struct State {
     current: (Phase, Instant),
     has_body: bool,
+    /// Whether the handler waits for more of the body.
+    awaits_body: bool,
+    is_authenticated: bool,
     is_transfer: bool,
 }
 
@@ -48,7 +53,9 @@ impl PhaseTracker {
     /// The initial state. Proxies and browsers connect before they have a request.
     pub(super) fn begin() -> Self {
         let current = (Phase::Idle, Instant::now());
-        Self(Arc::new(Mutex::new(State { current, has_body: false, is_transfer: false })))
+        let (has_body, awaits_body, is_authenticated, is_transfer) = Default::default();
+        let state = State { current, has_body, awaits_body, is_authenticated, is_transfer };
+        Self(Arc::new(Mutex::new(state)))
     }
 
     /// The phase and its start time.
@@ -60,9 +67,29 @@ impl PhaseTracker {
         self.0.lock().current = (phase, Instant::now());
     }
 
-    /// Sets whether the newest request has a body, which may be left unread.
-    pub(super) fn set_has_body(&self, has_body: bool) {
-        self.0.lock().has_body = has_body;
+    /// Begins to handle a request, whose body may be left unread.
+    pub(super) fn handle(&self, body: Incoming) -> TrackedBody {
+        let mut state = self.0.lock();
+        state.current = (Phase::Handling, Instant::now());
+        state.has_body = !body.is_end_stream();
+        (state.awaits_body, state.is_authenticated, state.is_transfer) = (false, false, false);
+        TrackedBody { body, tracker: self.clone() }
+    }
+
+    /// Records that the newest request has a valid token.
+    pub(super) fn authenticate(&self) {
+        self.0.lock().is_authenticated = true;
+    }
+
+    /// Whether the connection waits for a client that has not shown a right to this request.
+    pub(super) fn awaits_stranger(&self) -> bool {
+        let state = self.0.lock();
+        match state.current.0 {
+            Phase::Idle => false,
+            Phase::ReadingHead => true,
+            Phase::Handling => state.awaits_body && !state.is_authenticated,
+            Phase::Responding | Phase::Draining => !state.is_authenticated && !state.is_transfer,
+        }
     }
 
     /// Sets whether the next response is a file, which may progress more slowly.
@@ -79,6 +106,34 @@ impl PhaseTracker {
         if state.current.0 == from {
             state.current = (to, Instant::now());
         }
+    }
+}
+
+/// A request body that tells its connection's [`PhaseTracker`] when it is waited for.
+pub(super) struct TrackedBody {
+    body: Incoming,
+    tracker: PhaseTracker,
+}
+
+impl Body for TrackedBody {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        let frame = Pin::new(&mut self.body).poll_frame(cx);
+        self.tracker.0.lock().awaits_body = frame.is_pending();
+        frame
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
     }
 }
 
