@@ -71,6 +71,7 @@ pub(crate) async fn open_storage(
         let folder = config.data.join(&shard).join("engine");
         let kind = config.engine.map_or_else(|| engine::owner(&folder), |kind| Ok(Some(kind)))?;
         let kind = kind.unwrap_or_default();
+        tracing::info!(engine = kind.as_str(), "opening the store");
         let open_log = || Log::open(disk.clone(), &shard.join("log"), config.memory.log_options());
         // fjall may have to remove files before the log finds space.
         let early = (kind == EngineKind::Sled).then(open_log);

@@ -69,6 +69,8 @@ pub struct EdgeOptions {
     pub max_commands: usize,
     /// Maximum bytes of commands in flight.
     pub max_command_bytes: usize,
+    /// The store's bound on state that is not checkpointed, for the metrics.
+    pub dirty_bytes: usize,
     /// Maximum TCP connections that have sent nothing yet, or wait for a slot. Above it, one that is a second old is
     /// evicted.
     pub max_arrivals: usize,
@@ -138,6 +140,7 @@ impl EdgeOptions {
             quic_window_bytes: QUIC_WINDOW_BYTES as u32,
             max_commands: 16_384,
             max_command_bytes: MemoryBudget::default().of(Share::Commands),
+            dirty_bytes: MemoryBudget::default().of(Share::Dirty),
             max_arrivals: 512,
             max_http_connections: 1_024,
             max_handshakes: 512,
@@ -198,6 +201,7 @@ impl From<&NodeConfig> for EdgeOptions {
             max_quic_sessions: memory.quic_sessions(sessions),
             max_handshakes: memory.handshakes(defaults.max_handshakes),
             max_command_bytes: memory.of(Share::Commands),
+            dirty_bytes: config.dirty_bytes,
             quic_window_bytes: memory.scale(Share::Input, QUIC_WINDOW_BYTES) as u32,
             search: roost_search::Options {
                 batch_messages: for_search(defaults.search.batch_messages),

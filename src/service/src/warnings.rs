@@ -104,18 +104,26 @@ pub fn all(service: &Service) -> Vec<Warning> {
 /// What clients have lately been refused or disconnected for.
 fn pressure(service: &Service) -> impl Iterator<Item = Warning> {
     let metrics = &service.metrics;
+    let more_connections = match service.memory().budget.0 {
+        Some(_) => {
+            "Raise its `memory`, which limits its connections, or limit the clients at your proxy"
+        }
+        None => {
+            "Raise its open file limit and `max_connections`, or limit the clients at your proxy"
+        }
+    };
     let kinds = [
         (
             &metrics.overloaded,
             "overloaded",
             "it refuses requests that exceed the cluster's capacity",
-            "Clients retry by themselves. If it recurs, compare the nodes' disks and CPUs",
+            "Clients retry by themselves. If it recurs, compare the nodes' free disk space, disks and CPUs",
         ),
         (
             &metrics.refused,
             "connections_refused",
             "it refuses connections, because it has reached a limit",
-            "Raise its open file limit, or limit the clients at your proxy",
+            more_connections,
         ),
         (
             &metrics.slow_clients,

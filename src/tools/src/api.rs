@@ -54,8 +54,8 @@ pub enum ApiError {
     /// The setting has changed since it was read.
     #[error("the setting has changed since it was read")]
     Changed,
-    /// No node responded in time; holds the last error.
-    #[error("no node answers: {0}")]
+    /// No node responded in time, or each refused for now; holds the last error.
+    #[error("no node can serve this now: {0}")]
     NoAnswer(String),
     /// A response does not match the API.
     #[error("unexpected response from {address}: {reason}")]

@@ -37,7 +37,11 @@ impl MemoryMetrics {
         self.budget.set(budget.0.unwrap_or(0) as u64);
         for share in Share::ALL {
             let labels = ShareLabels { share: share.name() };
-            self.limit.get_or_create(&labels).set(budget.of(share) as u64);
+            let limit = match share {
+                Share::Dirty => service.options.dirty_bytes,
+                _ => budget.of(share),
+            };
+            self.limit.get_or_create(&labels).set(limit as u64);
             if let Some(bytes) = used(service, share) {
                 self.used.get_or_create(&labels).set(bytes as u64);
             }
