@@ -39,7 +39,10 @@ fn config(
     alpn: &[u8],
 ) -> Result<ClientConfig, ClientError> {
     #[expect(deprecated, reason = "no post-quantum key exchange: see docs/dependencies.md")]
-    let provider = Arc::new(ring::default_provider());
+    let mut provider = ring::default_provider();
+    // A handshake begins with the first, and takes another round trip if the node lacks it.
+    provider.kx_groups.sort_by_key(|group| group.name() != rustls::NamedGroup::X25519);
+    let provider = Arc::new(provider);
     let builder = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(versions)
         .map_err(|error| ClientError::Invalid(error.to_string()))?;

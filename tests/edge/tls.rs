@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use roost_config::TlsFiles;
 use roost_protocol::WEBSOCKET_PATH;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::crypto::ring::kx_group::SECP384R1;
+use rustls::{ClientConfig, HandshakeKind, RootCertStore};
 use serde_json::json;
 use tokio::net::TcpStream;
-use tokio_tungstenite::{Connector, client_async_tls_with_config};
+use tokio_tungstenite::{Connector, MaybeTlsStream, client_async_tls_with_config};
 
 use crate::support::{JsonClient, TestNode, bodies};
 
@@ -80,5 +81,28 @@ async fn the_server_name_selects_the_configured_certificate() {
     let by_address = format!("https://{}/healthz", node.address());
     let cluster = https_client(&node);
     assert_eq!(cluster.get(by_address).send().await.unwrap().status(), 200);
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_browsers_handshake_takes_one_round_trip() {
+    let node = TestNode::start().await;
+    let mut roots = RootCertStore::empty();
+    roots.add(node.keys.ca.clone()).unwrap();
+    // Browsers begin with X25519, and list P-384 too.
+    let mut provider = roost_cluster::crypto_provider();
+    provider.kx_groups.push(SECP384R1);
+    let config = ClientConfig::builder_with_provider(Arc::new(provider))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let stream = TcpStream::connect(node.address()).await.unwrap();
+    let url = format!("wss://{}{WEBSOCKET_PATH}", node.address());
+    let connector = Some(Connector::Rustls(Arc::new(config)));
+    let (socket, _) = client_async_tls_with_config(url, stream, None, connector).await.unwrap();
+    let MaybeTlsStream::Rustls(tls) = socket.get_ref() else { panic!("no TLS") };
+    assert_eq!(tls.get_ref().1.handshake_kind(), Some(HandshakeKind::Full));
+    drop(socket);
     node.node.shutdown().await;
 }

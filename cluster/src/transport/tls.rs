@@ -18,9 +18,13 @@ pub(super) const ANY_NODE: NodeId = 0;
 const ALPN: &[u8] = b"roost-peer/2";
 
 /// The cryptography of all TLS that a node or a tool speaks.
+///
+/// It lacks the key exchange P-384. A rustls server prefers that to the one that browsers begin with, which costs each of
+/// their handshakes a round trip.
 #[expect(deprecated, reason = "no post-quantum key exchange: see docs/dependencies.md")]
 pub fn crypto_provider() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
+    use rustls::crypto::ring::{default_provider, kx_group};
+    CryptoProvider { kx_groups: vec![kx_group::X25519, kx_group::SECP256R1], ..default_provider() }
 }
 
 /// Why the peer transport could not be set up.

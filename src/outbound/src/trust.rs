@@ -6,8 +6,11 @@ use rustls::RootCertStore;
 /// Begins an HTTP client that trusts only the authorities that are added to it.
 #[expect(clippy::disallowed_methods, reason = "all clients begin here")]
 pub fn builder() -> ClientBuilder {
+    let mut provider = roost_cluster::crypto_provider();
+    // A hardened service may accept no other.
+    provider.kx_groups.push(rustls::crypto::ring::kx_group::SECP384R1);
     // reqwest has no provider of its own. This fails only if one is installed already.
-    let _ = roost_cluster::crypto_provider().install_default();
+    let _ = provider.install_default();
     ClientBuilder::new().tls_certs_only([])
 }
 
