@@ -190,6 +190,9 @@ const MAX_BLOCKING_THREADS: usize = 512;
 
 /// How long the allocator keeps freed memory under a tight budget. Its default is a second.
 const TIGHT_PURGE_DELAY_MS: u8 = 10;
+/// Under a tight budget, the slow allocations after which a thread collects what others have freed. With the default of
+/// 10,000, the buffers of many QUIC connections keep a fifth more memory, in pages that are nearly empty.
+const TIGHT_COLLECT_INTERVAL: u8 = 200;
 
 /// Not generic: a runtime's loop is much to compile for each command.
 fn run_boxed(
@@ -198,6 +201,10 @@ fn run_boxed(
 ) -> anyhow::Result<()> {
     if memory.is_tight() {
         mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, TIGHT_PURGE_DELAY_MS.into());
+        mimalloc::option_set(
+            mimalloc::sys::mi_option_generic_collect,
+            TIGHT_COLLECT_INTERVAL.into(),
+        );
     }
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     // Who set this knows better.

@@ -25,7 +25,7 @@ BUDGET_MIB, USERS, ROUNDS, THREADS = 128, 1_000, 10, 64
 #: One message in so many has a file of 2 MiB.
 MESSAGES_PER_FILE = 50
 INDEX_LAG_S = 0.25
-QUIC_FLOOD = ["--users=500", "--connections=500", "--concurrency=500", "--body=60000"]
+QUIC_FLOOD = ["--users=500", "--connections=250", "--concurrency=500", "--body=60000"]
 
 
 def exchange(node: Node, devices: list[Device], number: int) -> None:

@@ -15,8 +15,8 @@ pub const MIN_BUDGET: usize = 128 * MIB;
 pub(crate) const MIN_DIRTY_BYTES: usize = 2 * limits::MAX_ENTRY_BYTES;
 /// The budget for each WebSocket, which takes a sixteenth of that while it is idle.
 const BUDGET_PER_WEBSOCKET: usize = 64 * KIB;
-/// The budget for each QUIC session, which takes an eighth of that while it is idle.
-const BUDGET_PER_QUIC_SESSION: usize = 256 * KIB;
+/// The budget for each QUIC session, which takes a sixteenth of that while it is idle, and a quarter in a flood.
+const BUDGET_PER_QUIC_SESSION: usize = 512 * KIB;
 /// The budget for each HTTP connection, whose buffers take up to an eighth of that.
 const BUDGET_PER_HTTP_CONNECTION: usize = MIB;
 /// The threads for blocking work that every node may have: more than its jobs can keep waiting.
@@ -42,7 +42,7 @@ pub enum Share {
     Search,
     /// The index that finds people by name.
     People,
-    /// Commands that wait for their outcome.
+    /// Commands that wait for their outcome. Each is copied about four times on its way through the log.
     Commands,
     /// Frames and request bodies, until they are answered.
     Input,
@@ -91,7 +91,7 @@ impl Share {
             Self::DedupFilter => ("dedup_filter", 3, limits::MAX_SEEN_RECORDS / 2 * 3),
             Self::Search => ("search", 4, 128 * MIB),
             Self::People => ("people", 3, 256 * MIB),
-            Self::Commands => ("commands", 4, 64 * MIB),
+            Self::Commands => ("commands", 2, 64 * MIB),
             Self::Input => ("input", 4, 128 * MIB),
             Self::Output => ("output", 4, 512 * MIB),
             Self::Watches => ("watches", 6, 1024 * MIB),

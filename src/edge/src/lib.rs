@@ -128,7 +128,7 @@ impl Edge {
         let tls = tls::acceptor(certificate.copy(), options.tls.clone());
         let (tls, https) = tls.map_err(EdgeError::Certificate)?;
         let config = quic::server_config(certificate.copy(), &options)?;
-        let (listener, quic) = listeners::bind(options.listen, &config).await?;
+        let (listener, quic) = listeners::bind(&options, &config).await?;
         let address = listener
             .local_addr()
             .map_err(|source| EdgeError::Listen { address: options.listen, source })?;

@@ -65,6 +65,9 @@ pub struct EdgeOptions {
     pub max_quic_sessions: usize,
     /// Bytes that one QUIC session may have on their way to this node. Twice as many may be on their way to it.
     pub quic_window_bytes: u32,
+    /// Whether the kernel may join QUIC datagrams (GRO). That saves system calls, but an unread part keeps a whole buffer, and
+    /// their many sizes fragment the heap.
+    pub coalesces_datagrams: bool,
     /// Maximum commands in flight; further ones get `overloaded`.
     pub max_commands: usize,
     /// Maximum bytes of commands in flight.
@@ -138,6 +141,7 @@ impl EdgeOptions {
             max_websockets: 50_000,
             max_quic_sessions: 50_000,
             quic_window_bytes: QUIC_WINDOW_BYTES as u32,
+            coalesces_datagrams: true,
             max_commands: 16_384,
             max_command_bytes: MemoryBudget::default().of(Share::Commands),
             dirty_bytes: MemoryBudget::default().of(Share::Dirty),
@@ -203,6 +207,7 @@ impl From<&NodeConfig> for EdgeOptions {
             max_command_bytes: memory.of(Share::Commands),
             dirty_bytes: config.dirty_bytes,
             quic_window_bytes: memory.scale(Share::Input, QUIC_WINDOW_BYTES) as u32,
+            coalesces_datagrams: !memory.is_tight(),
             search: roost_search::Options {
                 batch_messages: for_search(defaults.search.batch_messages),
                 segment_documents: for_search(defaults.search.segment_documents),
@@ -227,9 +232,10 @@ mod tests {
     fn the_memory_budget_sizes_buffers_and_connections() {
         let settings = Settings { memory: Some(ByteSize(256 << 20)), ..Settings::default() };
         let edge = EdgeOptions::from(&settings.resolve().unwrap());
-        assert_eq!((edge.max_command_bytes, edge.quic_window_bytes), (16 << 20, 64 << 10));
+        assert_eq!((edge.max_command_bytes, edge.quic_window_bytes), (8 << 20, 64 << 10));
+        assert!(!edge.coalesces_datagrams);
         assert!(edge.max_http_connections <= 256 && edge.max_arrivals <= 128);
-        assert_eq!(edge.max_quic_sessions, 1_024);
+        assert_eq!(edge.max_quic_sessions, 512);
         assert!(edge.max_websockets <= 4_096);
     }
 

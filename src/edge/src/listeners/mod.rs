@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::net::{TcpListener, TcpSocket};
 use tracing::Span;
 
-use super::EdgeError;
+use super::{EdgeError, EdgeOptions};
 
 /// Attempts to find an ephemeral port that is free on both TCP and UDP.
 const PORT_ATTEMPTS: usize = 20;
@@ -50,16 +50,17 @@ pub(crate) fn client_span() -> Span {
 
 /// Binds TCP and UDP on the same port number.
 pub(crate) async fn bind(
-    listen: SocketAddr,
+    options: &EdgeOptions,
     config: &quic::ServerConfig,
 ) -> Result<(TcpListener, quic::Endpoint), EdgeError> {
+    let listen = options.listen;
     let failed = |source| EdgeError::Listen { address: listen, source };
     let mut attempts = if listen.port() == 0 { PORT_ATTEMPTS } else { 1 };
     loop {
         let listener = listen_tcp(listen).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
         attempts -= 1;
-        match quic::endpoint(address, config.clone()) {
+        match quic::endpoint(address, config.clone(), options) {
             Ok(endpoint) => return Ok((listener, endpoint)),
             Err(source) if attempts == 0 => return Err(failed(source)),
             Err(_) => {}

@@ -87,13 +87,25 @@ fn transport(options: &EdgeOptions) -> quinn::TransportConfig {
 }
 
 /// Binds the listener.
-pub(crate) fn endpoint(address: SocketAddr, config: ServerConfig) -> io::Result<Endpoint> {
+pub(crate) fn endpoint(
+    address: SocketAddr,
+    config: ServerConfig,
+    options: &EdgeOptions,
+) -> io::Result<Endpoint> {
     let socket = std::net::UdpSocket::bind(address)?;
     // Linux clamps the size. If another system rejects it, its default suffices.
     let _ = SockRef::from(&socket).set_recv_buffer_size(SOCKET_BUFFER_BYTES);
     let _ = SockRef::from(&socket).set_send_buffer_size(SOCKET_BUFFER_BYTES);
     let runtime = Arc::new(quinn::TokioRuntime);
-    Endpoint::new(EndpointConfig::default(), Some(config), socket, runtime)
+    let endpoint =
+        Endpoint::new(EndpointConfig::default(), Some(config), socket.try_clone()?, runtime)?;
+    if !options.coalesces_datagrams {
+        // quinn has just turned it on, if the kernel has it.
+        #[cfg(target_os = "linux")]
+        let _ =
+            nix::sys::socket::setsockopt(&socket, nix::sys::socket::sockopt::UdpGroSegment, &false);
+    }
+    Ok(endpoint)
 }
 
 /// Closes all connections, and releases the port within [`DRAIN_TIMEOUT`], so that the node can restart on it.
