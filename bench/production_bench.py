@@ -141,12 +141,13 @@ class Phone:
         await asyncio.sleep(1)
         self._is_acknowledging = False
         if self.is_online:
-            await self.call("ack", seq=self._position)
+            await self.call("ack", seq=self._position, lazy=True)
 
     async def _read(self, item: Json) -> None:
         await asyncio.sleep(0.5)
         if self.is_online:
-            await self.call("read", conversation=item["conversation"], seq=item["message"]["seq"])
+            seq = item["message"]["seq"]
+            await self.call("read", conversation=item["conversation"], seq=seq, lazy=True)
 
     def ping_if_silent(self) -> None:
         """Pings after ten seconds without a frame."""

@@ -306,7 +306,7 @@ impl Protocol for Roost {
 
     fn acknowledge(&mut self, last: bool, output: &mut Vec<u8>) -> anyhow::Result<()> {
         let kind = if last { LAST_ACK } else { ACK };
-        self.request(kind, &Request::Ack(build!(Ack { seq: self.seq })), output);
+        self.request(kind, &Request::Ack(build!(Ack { seq: self.seq, lazy: !last })), output);
         Ok(())
     }
 

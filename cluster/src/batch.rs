@@ -2,7 +2,7 @@
 //!
 //! An entry costs about the same whatever it holds, so batches are spaced evenly over the measured commit time. Their
 //! number follows the delay of links and disks: without any, one batch waits for the other. With nothing in flight, a
-//! batch is sent at once. [Deferred](crate::deferral) items may wait longer, but delay no others.
+//! batch is sent at once. [Lazy](crate::lazy) items may wait longer, but delay no others.
 //!
 //! An entry crosses a link in one piece, and heartbeats wait behind it. So batches become small while a backlog grows.
 
@@ -21,8 +21,8 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 pub(crate) const MAX_BATCHES_PER_ROUND: u32 = MAX_BATCHES_IN_FLIGHT as u32 / 2;
 /// With fewer batches per commit time, they are still no further apart than this: the delay may just have grown.
 const MAX_SHALLOW_SPACING: Duration = Duration::from_millis(10);
-/// The least time between a batch in flight and one that has only deferred items, so that those cannot fill the window.
-const DEFERRED_SPACING: Duration = Duration::from_millis(10);
+/// The least time between a batch in flight and one that has only lazy items, so that those cannot fill the window.
+const LAZY_SPACING: Duration = Duration::from_millis(10);
 /// Yields before a batch is sent. Its first item wakes the batcher ahead of other tasks that are ready to add theirs.
 const YIELDS: usize = 4;
 /// The limit on bytes and references in flight, in full batches.
@@ -145,8 +145,8 @@ pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
 struct Sent {
     at: Instant,
     size: Size,
-    /// Whether all of its items were deferred.
-    is_deferred: bool,
+    /// Whether all of its items were lazy.
+    is_lazy: bool,
 }
 
 /// Groups queued items into batches, in order.
@@ -183,18 +183,18 @@ impl<T> Batches<T> {
     }
 
     /// The next batch, when it is due; `None` when the queue is closed and empty. An item that is over a bound by itself is
-    /// a batch of its own. `deferral` says how long a deferred item is to wait for others. Cancelling the call loses nothing.
+    /// a batch of its own. `lazy_until` says how long a lazy item is to wait for others. Cancelling the call loses nothing.
     pub(crate) async fn next(
         &mut self,
         size_of: impl Fn(&T) -> Size,
-        deferral: impl Fn(&T) -> Option<Instant>,
+        lazy_until: impl Fn(&T) -> Option<Instant>,
     ) -> Option<(Vec<T>, Size)> {
         if self.waiting.is_empty() {
             self.waiting.push_back(self.queue.recv().await?);
         }
         if !self.was_full {
-            self.await_company(&deferral).await;
-            let last = self.in_flight.iter().rfind(|sent| !sent.is_deferred);
+            self.await_company(&lazy_until).await;
+            let last = self.in_flight.iter().rfind(|sent| !sent.is_lazy);
             if let Some(due) =
                 last.map(|it| it.at + self.spacing).filter(|due| *due > Instant::now())
             {
@@ -218,29 +218,29 @@ impl<T> Batches<T> {
             items.push(item);
         }
         self.was_full = !self.waiting.is_empty();
-        let is_deferred = items.iter().all(|item| deferral(item).is_some());
-        self.in_flight.push_back(Sent { at: Instant::now(), size, is_deferred });
+        let is_lazy = items.iter().all(|item| lazy_until(item).is_some());
+        self.in_flight.push_back(Sent { at: Instant::now(), size, is_lazy });
         Some((items, size))
     }
 
-    /// While only deferred items wait, takes more from the queue until the first of them is due.
-    async fn await_company(&mut self, deferral: &impl Fn(&T) -> Option<Instant>) {
-        // `None` is the least, so one item that is not deferred ends the wait.
-        let mut earliest = self.waiting.iter().map(deferral).min().flatten();
-        let spaced = self.in_flight.back().map(|it| it.at + DEFERRED_SPACING.max(2 * self.spacing));
+    /// While only lazy items wait, takes more from the queue until the first of them is due.
+    async fn await_company(&mut self, lazy_until: &impl Fn(&T) -> Option<Instant>) {
+        // `None` is the least, so one item that is not lazy ends the wait.
+        let mut earliest = self.waiting.iter().map(lazy_until).min().flatten();
+        let spaced = self.in_flight.back().map(|it| it.at + LAZY_SPACING.max(2 * self.spacing));
         while let Some(due) = earliest.max(earliest.and(spaced))
             && due > Instant::now()
             && self.waiting.len() < MAX_BATCH_COMMANDS
             && let Ok(Some(item)) = timeout_at(due, self.queue.recv()).await
         {
-            earliest = earliest.min(deferral(&item));
+            earliest = earliest.min(lazy_until(&item));
             self.waiting.push_back(item);
         }
     }
 
     /// Removes the oldest batch from the window once it completes. From now on, this many batches share its commit time.
     pub(crate) fn done(&mut self, batches_per_round: u32) {
-        if let Some(sent) = self.in_flight.pop_front().filter(|sent| !sent.is_deferred) {
+        if let Some(sent) = self.in_flight.pop_front().filter(|sent| !sent.is_lazy) {
             self.max_bytes = match sent.at.elapsed() > BACKLOG_LATENCIES * self.timing.allowed() {
                 true => BACKLOG_BYTES,
                 false => TARGET_BATCH_BYTES.min(self.max_bytes + sent.size.bytes),
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn deferred_items_wait_for_another_or_their_time_and_delay_nothing() {
+    async fn lazy_items_wait_for_another_or_their_time_and_delay_nothing() {
         let ((sender, mut batches), began) = (queue::<Option<Instant>>(), Instant::now());
         let at = |ms| began + Duration::from_millis(ms);
         let one = |_: &Option<Instant>| bytes(&1);

@@ -12,7 +12,6 @@ use tokio::time::Instant;
 
 use crate::authority::{self, Authority};
 use crate::barrier::ReadIndex;
-use crate::deferral::{Due, MAX_DEFERRAL};
 use crate::disk::Disks;
 use crate::files::bucket::peers;
 use crate::files::local::Files;
@@ -23,6 +22,7 @@ use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
 use crate::health::digests::Digests;
 use crate::latency::Latencies;
+use crate::lazy::Due;
 use crate::live;
 use crate::membership::change::Membership;
 use crate::membership::rejoin;
@@ -141,18 +141,14 @@ impl PeerHandler for Dispatcher {
                 Answer::Raft(self.group.replica.handle(&message).await.into())
             }
             Call::Forward { origin, ttl_ms, commands, .. } => Answer::Forward(
-                self.senders.propose(from, origin, None, commands, due(ttl_ms, None)).await,
+                self.senders.propose(from, origin, None, commands, due(ttl_ms, false)).await,
             ),
             Call::ForwardAfter { origin, after, ttl_ms, commands, .. } => Answer::Forward(
-                self.senders.propose(from, origin, Some(after), commands, due(ttl_ms, None)).await,
+                self.senders.propose(from, origin, Some(after), commands, due(ttl_ms, false)).await,
             ),
-            Call::ForwardDeferred { origin, after, ttl_ms, wait_ms, commands, .. } => {
-                Answer::Forward(
-                    self.senders
-                        .propose(from, origin, after, commands, due(ttl_ms, Some(wait_ms)))
-                        .await,
-                )
-            }
+            Call::ForwardDeferred { origin, after, ttl_ms, commands, .. } => Answer::Forward(
+                self.senders.propose(from, origin, after, commands, due(ttl_ms, true)).await,
+            ),
             Call::ReadIndex { ttl_ms, .. } => Answer::ReadIndex(
                 self.read_index.confirm(deadline(ttl_ms)).await.map_err(|error| match error {
                     ProposeError::NotLeader(other) => LeaderError::NotLeader(other),
@@ -300,7 +296,6 @@ fn deadline(ttl_ms: u64) -> Instant {
     Instant::now() + Duration::from_millis(ttl_ms).min(MAX_TTL)
 }
 
-fn due(ttl_ms: u64, wait_ms: Option<u64>) -> Due {
-    let latest = |ms| Instant::now() + Duration::from_millis(ms).min(MAX_DEFERRAL);
-    Due { deadline: deadline(ttl_ms), deferred_until: wait_ms.map(latest) }
+fn due(ttl_ms: u64, is_lazy: bool) -> Due {
+    Due::at_leader(deadline(ttl_ms), is_lazy)
 }

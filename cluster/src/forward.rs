@@ -27,9 +27,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::batch::{Batches, Size};
-use crate::deferral::Due;
 use crate::group::Group;
 use crate::latency::Latencies;
+use crate::lazy::Due;
 use crate::outcome::{Committed, SubmitError};
 use crate::propose::{BatchId, Proposer};
 use crate::wire::{Answer, Call, LeaderError, Origin, Predecessor, millis};
@@ -117,15 +117,14 @@ async fn run(route: Route, queue: mpsc::Receiver<QueuedCommand>, waiting_bytes: 
     let mut batches = Batches::of(queue, route.group.timing());
     let mut window = Window::new(&route);
     let size_of = |waiting: &QueuedCommand| Size::of(&route.group.replica, &waiting.command);
-    // Only the leader knows whether waiting is worthwhile.
-    let deferral = |waiting: &QueuedCommand| waiting.due.deferred_until.map(|_| Instant::now());
+    let lazy_until = |waiting: &QueuedCommand| waiting.due.lazy_until;
     loop {
         let is_open = batches.is_open() && window.is_open();
         let is_running = jobs::idle(async {
             tokio::select! {
                 biased;
                 Some(event) = window.events.next() => window.on_event(event),
-                next = batches.next(size_of, deferral), if is_open => {
+                next = batches.next(size_of, lazy_until), if is_open => {
                     let Some((commands, size)) = next else { return false };
                     waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);
                     window.add(commands, size.bytes);
@@ -328,9 +327,8 @@ impl<'a> Window<'a> {
                 batch.origin.attempt += 1;
                 batch.state = State::InFlight;
                 let origin = batch.origin;
-                let deferred =
-                    batch.commands.iter().map(|it| it.due.deferred_until).min().flatten();
-                let due = Due { deadline: batch.deadline.min(timeout), deferred_until: deferred };
+                let is_lazy = batch.commands.iter().all(|it| it.due.lazy_until.is_some());
+                let due = Due::at_leader(batch.deadline.min(timeout), is_lazy);
                 let result = attempt(self.route, target, origin, after, commands, due);
                 self.events.push(
                     result.map(move |it| Event::AttemptResult(origin.batch, target, it)).boxed(),
@@ -423,7 +421,7 @@ async fn attempt(
     let node = route.group.replica.members().get(&leader).cloned();
     let until = |time: Instant| millis(time.saturating_duration_since(Instant::now()));
     let (shard, deadline, ttl_ms) = (route.group.shard, due.deadline, until(due.deadline));
-    let call = match (after, due.deferred_until.map(until)) {
+    let call = match (after, due.lazy_until.map(until)) {
         (_, Some(wait_ms)) => {
             Call::ForwardDeferred { shard, origin, after, ttl_ms, wait_ms, commands }
         }

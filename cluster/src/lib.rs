@@ -14,7 +14,7 @@
 //! | [`outcome`], [`observer`] | results and callbacks |
 //! | [`runs`], [`transport`] | detecting an older copy of a data directory; TCP with mutual TLS |
 //! | [`group`] | the local Raft instance with its transport |
-//! | [`batch`], [`propose`], [`senders`] | pipelined batches, the leader's proposals, and the order of each peer's |
+//! | [`lazy`], [`batch`], [`propose`], [`senders`] | bookkeeping that may wait, pipelined batches, the leader's proposals, and the order of each peer's |
 //! | [`forward`], [`submit`], [`barrier`] | commands on their way to the leader; linearizable reads |
 //! | [`health`], [`clock`], [`latency`], [`status`] | whose state and clock are right, who is reachable, and whether the timers fit |
 //! | [`claims`], [`presence`], [`live`], [`traces`] | soft state |
@@ -35,6 +35,7 @@ mod record_file;
 mod runs;
 mod transport;
 mod group;
+mod lazy;
 mod batch;
 mod propose;
 mod senders;
@@ -65,12 +66,10 @@ mod rebuilds;
 mod erasure;
 mod garbage_collection;
 mod eviction;
-mod deferral;
 mod dispatch;
 mod facade;
 
 pub use authority::Authority;
-pub use deferral::MAX_DEFERRAL;
 pub use disk::MeasureDisk;
 pub use disk::policy::{Consumer, DiskUsage, Measurement};
 pub use disk::shortage::EvictionBlocked;
@@ -90,6 +89,7 @@ pub use garbage_collection::EXPIRE_EVERY;
 pub use health::agreement::ClockTrust;
 pub use health::reachability::PeerStatus;
 pub use latency::{LatencyAdvice, LatencyStatus, PeerLatency};
+pub use lazy::Wait;
 pub use membership::rejoin::{members_at, name_successor, successor_store};
 pub use observer::Observer;
 pub use options::{ClusterOptions, Founding, NodeOptions};

@@ -2,7 +2,7 @@
 //!
 //! An entry costs about the same for one command or a hundred: a sync on each disk, a message to each peer, a dozen
 //! wake-ups. So batches that arrive while the next entry is [not due](Batches) share it, in arrival order. Several
-//! entries may be in flight. [Deferred](crate::deferral) batches wait for the next one while sends are flowing.
+//! entries may be in flight. A [lazy](crate::lazy) batch waits a moment for those of other nodes.
 //!
 //! The leader measures each batch again, since its sender may have known fewer members or run an older build. An
 //! oversized batch is split across entries.
@@ -18,11 +18,10 @@ use roost_storage::command::{Command, Forwarded, Outcome, Pipelined};
 use roost_storage::limits::MAX_BATCHES_IN_FLIGHT;
 use roost_storage::store::Store;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
 
 use crate::batch::{Batches, Size, fitting};
-use crate::deferral::{Due, Flow, Mix};
 use crate::latency::Latencies;
+use crate::lazy::Due;
 use crate::wire::{MAX_NODES, Origin, Predecessor};
 
 /// Batches that may wait: each node's window, and as many late copies.
@@ -132,31 +131,20 @@ async fn run(
         (Batches::of(queue, replica.timing()), FuturesOrdered::new());
     let size_of =
         |batch: &QueuedBatch| Size { batches: 1, ..Size::of_all(&replica, &batch.commands) };
-    let mut flow = Flow::default();
+    let lazy_until = |batch: &QueuedBatch| batch.due.lazy_until;
     loop {
-        let (depth, flow_now) = (latencies.depths().proposing, &flow);
-        let deferral = |batch: &QueuedBatch| {
-            let (until, now) = (batch.due.deferred_until?, Instant::now());
-            Some(if flow_now.is_flowing(now) { until } else { now })
-        };
+        let depth = latencies.depths().proposing;
         let next = jobs::idle(async {
             loop {
                 tokio::select! {
                     // An entry's log position is fixed when it is first polled.
                     biased;
                     Some(()) = in_flight.next() => batches.done(depth),
-                    next = batches.next(size_of, deferral), if batches.is_open() => return next,
+                    next = batches.next(size_of, lazy_until), if batches.is_open() => return next,
                 }
             }
         });
         let Some((mut ready, size)) = next.await else { return };
-        let has =
-            |is_deferred| ready.iter().any(|it| it.due.deferred_until.is_some() == is_deferred);
-        flow.record(
-            ready.iter().flat_map(|it| &it.commands),
-            Mix { has_deferred: has(true), has_others: has(false) },
-            Instant::now(),
-        );
         // Do not propose batches whose callers have given up.
         ready.retain(|batch| !batch.reply.is_closed());
         if replica.store().is_below_floor() {

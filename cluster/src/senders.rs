@@ -11,7 +11,7 @@ use roost_storage::command::{Command, Outcome};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::deferral::Due;
+use crate::lazy::Due;
 use crate::propose::{BatchId, Proposer};
 use crate::wire::{LeaderError, Origin, Predecessor};
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::planted::{self, Bug};
@@ -10,11 +9,11 @@ use roost_storage::timings::Timings;
 use roost_storage::version;
 use tokio::time::Instant;
 
-use crate::deferral::{Due, MAX_DEFERRAL};
 use crate::disk::Disks;
 use crate::disk::admission::Admitted;
 use crate::forward::Forwarder;
 use crate::group::Group;
+use crate::lazy::Due;
 use crate::outcome::{Committed, Pending, SubmitError};
 
 /// Submits commands. Clones share this node's order.
@@ -29,7 +28,7 @@ pub(crate) struct Submitter {
 /// The commands that this node has acknowledged.
 #[derive(Default)]
 pub(crate) struct Acknowledged {
-    /// The time from submitting each that was not deferred until its outcome was known.
+    /// The time from submitting each that was not lazy until its outcome was known.
     pub(crate) times: Timings,
     /// The highest log index among them.
     pub(crate) index: AtomicU64,
@@ -40,12 +39,6 @@ impl Submitter {
     /// polled.
     pub(crate) fn submit(&self, command: Command, deadline: Instant) -> Pending {
         self.submit_when(command, Due::now(deadline))
-    }
-
-    /// Submits a command that may [wait for the next entry](crate::deferral).
-    pub(crate) fn defer(&self, command: Command, wait: Duration, deadline: Instant) -> Pending {
-        let deferred_until = (!wait.is_zero()).then(|| Instant::now() + wait.min(MAX_DEFERRAL));
-        self.submit_when(command, Due { deadline, deferred_until })
     }
 
     /// Refuses a command that adds data while a disk is full, or may be.
@@ -60,7 +53,8 @@ impl Submitter {
         admitted.map(Some).ok_or(SubmitError::Overloaded)
     }
 
-    fn submit_when(&self, command: Command, due: Due) -> Pending {
+    /// Like [`Self::submit`], for a command that may be [lazy](crate::lazy).
+    pub(crate) fn submit_when(&self, command: Command, due: Due) -> Pending {
         let needed = command.required_version();
         if needed > version::FLOOR && self.group.store().active_version() < needed {
             return Box::pin(std::future::ready(Err(Rejection::NotYet(needed).into())));
@@ -84,7 +78,7 @@ impl Submitter {
             let _admitted = admitted;
             match tokio::time::timeout_at(due.deadline, outcome?).await {
                 Ok(Ok(result)) => {
-                    if due.deferred_until.is_none() {
+                    if due.lazy_until.is_none() {
                         acknowledged.times.took(began.elapsed());
                     }
                     result.inspect(|done| {

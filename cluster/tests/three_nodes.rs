@@ -10,6 +10,8 @@ mod eviction;
 mod folders;
 #[path = "three_nodes/handover.rs"]
 mod handover;
+#[path = "three_nodes/lazy.rs"]
+mod lazy;
 #[path = "three_nodes/membership.rs"]
 mod membership;
 #[path = "three_nodes/outsiders.rs"]

@@ -36,6 +36,7 @@ mod concurrent;
 mod budget;
 mod token_keys;
 mod phones;
+mod lazy;
 mod connection_slots;
 mod ports;
 mod attachments;

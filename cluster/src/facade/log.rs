@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use roost_storage::command::Command;
 use roost_storage::store::Store;
@@ -11,6 +10,7 @@ use tokio::time::Instant;
 
 use super::Cluster;
 use crate::batch;
+use crate::lazy::{Due, Wait};
 use crate::outcome::{Pending, SubmitError};
 use crate::wire::ReadPoint;
 
@@ -21,10 +21,10 @@ impl Cluster {
         self.inner.submitter.submit(command, deadline)
     }
 
-    /// Like [`Self::submit`], for bookkeeping. While sends are flowing, it waits up to `wait`, and at most
-    /// [`MAX_DEFERRAL`](crate::MAX_DEFERRAL), for the next entry, or for any later command that is not deferred.
-    pub fn defer(&self, command: Command, wait: Duration, deadline: Instant) -> Pending {
-        self.inner.submitter.defer(command, wait, deadline)
+    /// Like [`Self::submit`], for bookkeeping. It may `wait` for a later command of this node, and share its log entry.
+    pub fn submit_lazily(&self, command: Command, wait: Wait, deadline: Instant) -> Pending {
+        let lazy_until = wait.until_tick(|| self.unix_ms()).map(|left| Instant::now() + left);
+        self.inner.submitter.submit_when(command, Due { deadline, lazy_until })
     }
 
     /// Latency of the commands submitted here, from submission to outcome.

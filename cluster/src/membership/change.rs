@@ -14,10 +14,10 @@ use super::checks::{check_remaining_quorum, find, highest_node_id};
 use super::handover::Handover;
 use super::request::{ask_leader, await_leader};
 use super::roles;
-use crate::deferral::Due;
 use crate::files::local::Files;
 use crate::files::members::check_leaving;
 use crate::group::Group;
+use crate::lazy::Due;
 use crate::propose::Proposer;
 use crate::wire::{NodeChange, NodeChangeError, NodeChanged};
 

@@ -119,7 +119,7 @@ pub(crate) enum Call {
     },
     /// Requests the users who cost the peer most.
     Usage,
-    /// A forwarded batch that may wait `wait_ms` for the next entry.
+    /// A forwarded batch of [lazy](crate::lazy) commands, which may wait at most `wait_ms` for others.
     ForwardDeferred {
         shard: ShardId,
         origin: Origin,

@@ -24,6 +24,8 @@ request! {
         conversation: id,
         /// The newest message that was read.
         seq: number,
+        /// Whether it may take up to a second, to share a disk write with other requests.
+        lazy: flag,
     }
 }
 

@@ -487,10 +487,13 @@ export class Roost {
     await this.#enqueue({ conversation, operation: 'mark_unread', fields: { seq } })
   }
 
-  /** The user has read up to this message. @param {Place} message */
-  async read({ conversation, seq }) {
+  /**
+   * The user has read up to this message.
+   * @param {Place} message @param {{ lazy?: boolean }} [options] `lazy` lets the cluster take a second
+   */
+  async read({ conversation, seq }, { lazy } = {}) {
     await this.#device
-      .ask('read', { conversation, seq })
+      .ask('read', { conversation, seq, lazy })
       .catch((error) => error.code === 'restored' || unlessClosed(error))
   }
 

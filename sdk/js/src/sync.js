@@ -288,8 +288,8 @@ export class Sync {
     return members
   }
 
-  /** @param {{ conversation: string, seq: number }} message */
-  async read({ conversation: id, seq }) {
+  /** @param {{ conversation: string, seq: number, lazy?: boolean }} message */
+  async read({ conversation: id, seq, lazy }) {
     const row = this.state.conversations.get(id)
     if (seq <= (row?.read ?? 0) && !row?.marked_unread) return
     const { restores } = this.state
@@ -301,13 +301,13 @@ export class Sync {
       row.unsent = Math.max(seq, row.unsent ?? 0)
       row.unconfirmed = 'waiting'
     })
-    if (restores === this.state.restores) await this.#sendRead(id, seq)
+    if (restores === this.state.restores) await this.#sendRead(id, seq, lazy)
   }
 
-  /** A read mark stays in the store until the cluster has answered it. @param {string} id @param {number} seq */
-  async #sendRead(id, seq) {
+  /** A read mark stays in the store until the cluster has answered it. @param {string} id @param {number} seq @param {boolean} [lazy] */
+  async #sendRead(id, seq, lazy) {
     try {
-      await this.#calls.make('read', { conversation: id, seq })
+      await this.#calls.make('read', { conversation: id, seq, lazy })
     } catch (error) {
       // The server's mark holds.
       if (this.#running && error !== RESTORED)
@@ -705,8 +705,9 @@ export class Sync {
     this.#ackTimer = undefined
     const seq = this.#acknowledgeable
     if (seq <= this.#acknowledged) return
+    const lazy = this.#acknowledged > 0
     this.#acknowledged = seq
-    connection.request('ack', { seq }).catch(() => {})
+    connection.request('ack', { seq, lazy }).catch(() => {})
   }
 
   // Conversations

@@ -85,6 +85,8 @@ test('what is shown is acknowledged at once by a new device, and each second whi
     node.push(item(seq, `${seq}`))
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
+  const lazy = node.asked.filter(({ operation }) => operation === 'ack').map(({ fields }) => fields.lazy)
+  assert.deepEqual(lazy.slice(0, 2), [false, true])
   await roost.close()
 })
 

@@ -335,8 +335,13 @@ export declare class Roost {
     pin({ conversation, seq }: Place, on?: boolean): Promise<void>;
     /** Marks a message's conversation as unread, as `arrange` does, but through the outbox. @param {Place} message */
     markUnread({ conversation, seq }: Place): Promise<void>;
-    /** The user has read up to this message. @param {Place} message */
-    read({ conversation, seq }: Place): Promise<void>;
+    /**
+     * The user has read up to this message.
+     * @param {Place} message @param {{ lazy?: boolean }} [options] `lazy` lets the cluster take a second
+     */
+    read({ conversation, seq }: Place, { lazy }?: {
+        lazy?: boolean;
+    }): Promise<void>;
     /**
      * Reports a message or a user to the moderators. `text` is what the user saw, in case the message has changed.
      * @param {((Place & { sender?: string, text?: string }) | { user: string }) & { reason?: string }} report

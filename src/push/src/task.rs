@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_cluster::jobs;
+use roost_cluster::{Wait, jobs};
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::model::WebhookId;
@@ -402,9 +402,10 @@ impl Task<'_> {
         let progress = Progress::of(read, &self.queue, &self.grace);
         let (position, hook) = (progress.position(), self.hook()?);
         // No request is started meanwhile.
-        let (service, is_deferred) = (self.service, self.queue.ready() == 0);
+        let wait = if self.queue.ready() == 0 { Wait::Brief } else { Wait::None };
+        let service = self.service;
         let commit = async |command| {
-            let done = service.forward(command, service.deadline(), is_deferred).await;
+            let done = service.submit_lazily(command, wait, service.deadline()).await;
             done.map_err(|why| submit_error(&why))
         };
         // The position first: without a progress record, the next leader repeats all since.

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use roost_api::Deleted;
 use roost_api::backups::BackupHealth;
 use roost_api::wechat::Follower;
-use roost_cluster::{Cluster, Committed, Pending, SubmitError};
+use roost_cluster::{Cluster, Committed, Pending, SubmitError, Wait};
 use roost_config::auth::{Auth, Credential};
 use roost_outbound::{Health, Network};
 use roost_protocol::{ErrorBody, Operation, SendMessage, SetPush};
@@ -171,9 +171,9 @@ impl Core {
         self.0.propose(command, deadline).await
     }
 
-    /// Like [`Self::propose`], in the order of the calls. A deferred command may wait for the next entry.
-    pub fn forward(&self, command: Command, deadline: Instant, is_deferred: bool) -> Pending {
-        self.0.forward(command, deadline, is_deferred)
+    /// Like [`Self::propose`], in the order of the calls. The command may `wait` in the lazy lane.
+    pub fn submit_lazily(&self, command: Command, wait: Wait, deadline: Instant) -> Pending {
+        self.0.cluster.submit_lazily(command, wait, deadline)
     }
 
     /// Validates and checks the send of a bot or a bridge.

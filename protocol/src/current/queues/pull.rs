@@ -57,6 +57,8 @@ request! {
     pub struct Ack {
         /// The highest sequence to acknowledge.
         seq: number,
+        /// Whether it may take up to a second, to share a disk write with other requests.
+        lazy: flag,
     }
 }
 

@@ -117,7 +117,7 @@ export class ReadTracker {
       if (isCovered || !isShown(this.#end.parentElement ?? this.#end) || !this.#nextReadPosition())
         return this.scheduleMarkRead()
       this.#wasMarkedUnread = false
-      this.#client.read(next).catch(() => {})
+      this.#client.read(next, { lazy: true }).catch(() => {})
     }, READ_DELAY_MS)
   }
 

@@ -1,4 +1,4 @@
-//! Detects when enough sessions are active to make delaying acknowledgements and writes worthwhile.
+//! Detects when enough sessions are active to make delaying pushes and acknowledgements worthwhile.
 //!
 //! Sessions are counted, not frames: a few clients never wait, however fast they are.
 
@@ -11,9 +11,9 @@ use tokio::time::Instant;
 pub(crate) const BUSY_SESSIONS: u32 = 16;
 /// The time for which active sessions are counted.
 const PERIOD_MS: u64 = 50;
-/// Maximum delay of an acknowledgement or write.
+/// Maximum delay of a push.
 const HOLD_MS: u64 = 45;
-/// Holds end at multiples of this, so that sessions share timer ticks and log entries.
+/// Holds end at multiples of this, so that sessions share timer ticks.
 const TICK_MS: u64 = 10;
 
 /// The activity of a node's sessions.

@@ -23,30 +23,12 @@ pub(crate) struct AckBatch {
 pub(crate) struct Acks {
     waiting: VecDeque<(u64, u64)>,
     proposed: bool,
-    /// The highest sequence that a request has named.
-    newest: u64,
 }
 
 impl Acks {
     /// Queues an acknowledgement request. [`Acks::next`] returns the next batch.
     pub(crate) fn push(&mut self, id: u64, seq: u64) {
         self.waiting.push_back((id, seq));
-        self.newest = self.newest.max(seq);
-    }
-
-    /// How many requests wait to be proposed.
-    pub(crate) fn waiting(&self) -> usize {
-        self.waiting.len()
-    }
-
-    /// Whether none waits or is proposed.
-    pub(crate) fn is_idle(&self) -> bool {
-        self.waiting.is_empty() && !self.proposed
-    }
-
-    /// The highest sequence that a request has named.
-    pub(crate) fn newest(&self) -> u64 {
-        self.newest
     }
 
     /// Marks the proposed batch as complete.

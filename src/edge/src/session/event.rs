@@ -1,10 +1,9 @@
 //! Events and actions: the interface between a session's state machine and its driver.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
-use roost_cluster::{Committed, SubmitError};
+use roost_cluster::{Committed, SubmitError, Wait};
 use roost_protocol::{
     CloseCode, Connect, ErrorBody, ErrorCode, Push, Request, RequestKind, Response,
 };
@@ -128,10 +127,10 @@ pub(crate) enum Action {
     Acknowledge {
         ids: Vec<u64>,
         seq: u64,
-        /// How long it may wait for the next log entry.
-        wait: Duration,
+        /// How long it may wait in the lazy lane.
+        wait: Wait,
     },
-    /// End the wait of a deferred acknowledgement.
+    /// End the wait of the lazy commands.
     Hurry,
     /// Answer a query; [`Event::Answered`] follows.
     Read {

@@ -5,12 +5,13 @@
 //! - Commands are submitted in request order ([`Action::Submit`]).
 //! - Every request that was read is answered once, unless the connection ends first.
 //! - Pushed items are dense and in order, within the window ([`PushWindow`]).
-//! - Delayed output ([`hold`]) is sent with [`Event::Release`] at the latest.
+//! - A delayed push ([`hold`]) is sent with [`Event::Release`] at the latest.
 //! - Responses and other pushes overtake a [`backlog`] of items.
 //! - Reads reflect this connection's completed writes.
 //! - Output for a client that does not read is bounded: past [`MAX_QUEUED_BYTES`] no page is
 //!   read for it, and past [`MAX_IN_FLIGHT`] answers, open or unsent, no request is read from it.
 
+mod acknowledging;
 mod backlog;
 mod hold;
 
@@ -19,7 +20,7 @@ use std::collections::VecDeque;
 use backlog::Backlog;
 use bytes::Bytes;
 use hold::Hold;
-use roost_cluster::{Committed, SubmitError};
+use roost_cluster::{Committed, SubmitError, Wait};
 use roost_protocol::limits::MAX_IN_FLIGHT;
 use roost_protocol::{
     CloseCode, Closing, DecodeError, Effect, ErrorBody, ErrorCode, Frame, Framing, Pong, Push,
@@ -74,7 +75,7 @@ pub(crate) struct Session {
     attempt: u64,
     /// Whether to close once nothing is in flight.
     shutting_down: bool,
-    /// Whether the node is busy, so that things may be held back.
+    /// Whether the node is busy, so that pushes may be held back.
     busy: bool,
     /// Whether its user has used up the share of the write path. No request is read then, unless it has no write in flight.
     pub(super) is_throttled: bool,
@@ -103,6 +104,11 @@ struct Open {
     push: PushWindow,
     backlog: Backlog,
     acks: Acks,
+    /// How long the acknowledgement in flight may still wait, and when the latest one arrived.
+    ack_wait: Wait,
+    acked_at_ms: u64,
+    /// Whether a read mark in flight may be waiting for up to a second.
+    has_lazy_read: bool,
     hold: Hold,
     /// Reads that wait for their turn.
     reads: VecDeque<WaitingRead>,
@@ -195,7 +201,7 @@ impl Session {
         matches!(self.phase, Phase::Admitting)
     }
 
-    /// Handles an event, and appends the resulting actions. Only `ping` reads the clock.
+    /// Handles an event, and appends the resulting actions. Only `ping` and `ack` read the clock.
     pub(crate) fn step(&mut self, clock: Clock<'_>, event: Event, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Closed) {
             return;
@@ -263,7 +269,12 @@ impl Session {
                     self.close(CloseCode::Idle, out);
                 }
             }
-            Event::ShuttingDown => self.shutting_down = true,
+            Event::ShuttingDown => {
+                self.shutting_down = true;
+                if let Phase::Open(open) = &mut self.phase {
+                    open.hurry_for_close(out);
+                }
+            }
         }
         self.pump(self.busy && !releases && !self.shutting_down, out);
     }
@@ -271,16 +282,13 @@ impl Session {
     /// Starts any pending work that is no longer blocked.
     fn pump(&mut self, may_hold: bool, out: &mut Vec<Action>) {
         self.send_backlog(out);
-        if !may_hold || self.queued_frames > 0 {
-            self.send_ack_replies(out);
-        }
         if self.shutting_down && self.in_flight == 0 && !matches!(self.phase, Phase::Closed) {
             self.close(CloseCode::ShuttingDown, out);
         }
         let has_capacity = self.queued_bytes < self.max_unsent;
         let is_saturated = self.is_saturated();
         let Phase::Open(open) = &mut self.phase else { return };
-        open.submit_acks(may_hold, out);
+        open.hurry_for_window(out);
         while has_capacity && open.reading < MAX_READS {
             // A query that notifies others must not overtake an earlier request.
             let is_due = |read: &WaitingRead| {
@@ -353,6 +361,9 @@ impl Session {
             push,
             backlog: Backlog::default(),
             acks: Acks::default(),
+            ack_wait: Wait::None,
+            acked_at_ms: 0,
+            has_lazy_read: false,
             hold: Hold::default(),
             reads: VecDeque::new(),
             reading: 0,
@@ -394,7 +405,7 @@ impl Session {
             }
             Request::Ack(ack) => {
                 self.in_flight += 1;
-                open.acknowledge(id, ack.seq, self.busy);
+                open.acknowledge((id, &ack), self.busy, clock(), out);
             }
             Request::Ping(ping) => {
                 out.extend(ping.background.map(Action::SetBackground));
@@ -403,8 +414,7 @@ impl Session {
             }
             request if kind.is_write() => {
                 self.in_flight += 1;
-                // Writes take effect in their order.
-                open.submit_acks(false, out);
+                open.has_lazy_read |= matches!(&request, Request::Read(read) if read.lazy);
                 open.hold.commands += 1;
                 out.push(Action::Submit { id, request, attempt: Attempt(self.attempt) });
             }
@@ -444,6 +454,7 @@ impl Session {
     ) {
         if let Phase::Open(open) = &mut self.phase {
             open.hold.commands -= 1;
+            open.has_lazy_read &= open.hold.commands > 0;
             open.hold.echo |= self.busy && operation == RequestKind::Send && result.is_ok();
         }
         self.finish(id, operation, result, out);
@@ -488,7 +499,6 @@ impl Session {
     }
 
     fn close(&mut self, code: CloseCode, out: &mut Vec<Action>) {
-        self.send_ack_replies(out);
         if code != CloseCode::Unauthorized {
             self.submit_last_acks(out);
         }

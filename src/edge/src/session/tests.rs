@@ -3,6 +3,7 @@
 //! Actions are compared as text: `< …` is a frame to the client, and the rest are instructions to the driver task.
 
 mod hold;
+mod lazy;
 
 use std::sync::Arc;
 

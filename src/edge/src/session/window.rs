@@ -81,10 +81,9 @@ impl PushWindow {
         self.grew_past_tail = true;
     }
 
-    /// Whether a client that has acknowledged `seq` loses nothing by waiting for the reply: it has handled all that
-    /// was pushed, and more than half of its window is free.
-    pub(crate) fn can_wait(&self, seq: u64) -> bool {
-        seq >= self.pushed && self.is_mostly_free()
+    /// Whether a client that has acknowledged `seq` has handled all that was pushed.
+    pub(crate) fn has_handled_all(&self, seq: u64) -> bool {
+        seq >= self.pushed
     }
 
     /// Whether more than half of the window is free.

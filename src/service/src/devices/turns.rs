@@ -5,13 +5,14 @@
 
 use std::time::Duration;
 
-use roost_cluster::MAX_DEFERRAL;
+use roost_cluster::Wait;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::Instant;
 
-/// A session's read marks that follow each other faster than this are not deferred: it may be working through a list.
-const MIN_READ_INTERVAL: Duration = Duration::from_millis(200);
+/// A session's acknowledgements or read marks that follow each other faster than this wait only if it allows that: it may
+/// be working through a list, and awaiting each response.
+pub const MIN_LAZY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The tail of a session's command order.
 #[derive(Debug, Default)]
@@ -40,8 +41,8 @@ pub(crate) struct Slot {
 pub(crate) struct Turn {
     before: Option<oneshot::Receiver<()>>,
     _next: oneshot::Sender<()>,
-    /// Whether an earlier command may be waiting for the next entry.
-    follows_deferred: bool,
+    /// Whether an earlier command may be waiting in the lazy lane.
+    follows_lazy: bool,
 }
 
 /// Nothing is sent on the channel: closing it ends the turn.
@@ -60,13 +61,17 @@ impl Turns {
     pub(crate) fn next(&mut self, version: Option<u64>) -> Turn {
         let (next, last) = oneshot::channel();
         (self.version, self.slot) = (version, None);
-        let follows_deferred = self.read_at.is_some_and(|at| at.elapsed() < MAX_DEFERRAL);
-        Turn { before: self.last.replace(last), _next: next, follows_deferred }
+        let follows_lazy = self.read_at.is_some_and(|at| at.elapsed() < Wait::MAX);
+        Turn { before: self.last.replace(last), _next: next, follows_lazy }
     }
 
-    /// Records a read mark, and returns whether it may be deferred.
-    pub(crate) fn defers_read(&mut self, now: Instant) -> bool {
-        self.read_at.replace(now).is_none_or(|last| now >= last + MIN_READ_INTERVAL)
+    /// Records a read mark, and returns how long it may wait. `is_lazy` is the client's permission.
+    pub(crate) fn wait_of_read(&mut self, is_lazy: bool, now: Instant) -> Wait {
+        match self.read_at.replace(now) {
+            _ if is_lazy => Wait::Long,
+            Some(last) if now < last + MIN_LAZY_INTERVAL => Wait::None,
+            _ => Wait::Brief,
+        }
     }
 
     /// Like [`Self::next`], for a command that is checked first and then submitted on this version.
@@ -98,9 +103,9 @@ impl Slot {
 }
 
 impl Turn {
-    /// Whether it would wait for a command that may be deferred.
-    pub(crate) fn is_behind_deferred(&mut self) -> bool {
-        self.follows_deferred && !is_over(&mut self.before)
+    /// Whether it would wait for a command that may be lazy.
+    pub(crate) fn is_behind_lazy(&mut self) -> bool {
+        self.follows_lazy && !is_over(&mut self.before)
     }
 
     /// Waits until all earlier turns have ended.

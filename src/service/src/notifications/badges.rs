@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use roost_cluster::SubmitError;
+use roost_cluster::{SubmitError, Wait};
 use roost_protocol::ErrorBody;
 use roost_storage::Fault;
 use roost_storage::command::Command;
@@ -34,7 +34,7 @@ const MAX_WAITING: usize = 200_000;
 /// Users checked, and records swept, per step.
 const USERS_PER_STEP: usize = 200;
 /// More records than this belong to a burst of notifications, which must not wait for other entries.
-const MAX_DEFERRED_RECORDS: usize = 4;
+const MAX_LAZY_RECORDS: usize = 4;
 const SWEEP_PAUSE: Duration = Duration::from_secs(3);
 /// The sweep's pause as a multiple of a step's duration, and its maximum.
 const SWEEP_THROTTLE: (u32, Duration) = (20, Duration::from_secs(10));
@@ -145,10 +145,11 @@ async fn record(
     service: &Service,
     state: BTreeMap<MetadataKey, Option<DeviceBadge>>,
 ) -> Result<(), ErrorBody> {
-    let (deadline, is_deferred) = (service.deadline(), state.len() <= MAX_DEFERRED_RECORDS);
+    let wait = if state.len() <= MAX_LAZY_RECORDS { Wait::Brief } else { Wait::None };
+    let deadline = service.deadline();
     let submitted = state.into_iter().map(|(about, state)| {
         let value = state.map(|state| state.encode().into());
-        service.forward(Command::SetMetadata { about, value }, deadline, is_deferred)
+        service.cluster.submit_lazily(Command::SetMetadata { about, value }, wait, deadline)
     });
     for result in join_all(submitted.collect::<Vec<_>>()).await {
         match result {

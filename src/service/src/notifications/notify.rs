@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
+use roost_cluster::Wait;
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::webhooks::{Webhook, WebhookSettings};
@@ -198,7 +199,7 @@ impl Reading {
         let [first, second] = [hook.next, done].map(|taken| {
             let command =
                 Command::DeliverFull { id: to.id.clone(), taken, next: done, answers: Vec::new() };
-            to.service.forward(command, to.service.deadline(), true)
+            to.service.cluster.submit_lazily(command, Wait::Brief, to.service.deadline())
         });
         // After a failure, the next step finds out who leads.
         if let (_, Ok(_)) = tokio::join!(first, second) {

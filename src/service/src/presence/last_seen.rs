@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_cluster::Wait;
 use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
@@ -79,8 +80,9 @@ async fn record(service: &Service, users: Vec<UserId>) -> Result<(), ErrorBody> 
     });
     let stale = stale.await?;
     if !stale.is_empty() {
-        let done = service.forward(Command::Seen(stale), service.deadline(), true).await;
-        done.map_err(|why| submit_error(&why))?;
+        let done =
+            service.cluster.submit_lazily(Command::Seen(stale), Wait::Brief, service.deadline());
+        done.await.map_err(|why| submit_error(&why))?;
     }
     Ok(())
 }

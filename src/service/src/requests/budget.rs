@@ -64,8 +64,8 @@ pub(crate) struct Permit {
     acquired_at: Instant,
     bytes: usize,
     is_ack: bool,
-    /// Whether its command may wait for the next entry, so that its latency says nothing about queues.
-    pub(super) is_deferred: bool,
+    /// Whether its command waits in the lazy lane, so that its latency says nothing about queues.
+    pub(super) is_lazy: bool,
     /// Its user, and its estimated queue references.
     references: Option<(UserId, usize)>,
     _large: Option<Box<Claim>>,
@@ -124,7 +124,7 @@ impl Budget {
             acquired_at: now,
             bytes,
             is_ack,
-            is_deferred: false,
+            is_lazy: false,
             references,
             _large: large,
         })
@@ -158,7 +158,7 @@ impl State {
 impl Permit {
     /// Releases the reservation when the command completes.
     pub(crate) fn done(self, now: Instant) {
-        if !self.is_ack && !self.is_deferred {
+        if !self.is_ack && !self.is_lazy {
             self.budget.shares.record_latency(self.acquired_at, now);
         }
     }

@@ -9,10 +9,9 @@
 mod check;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use roost_api::Deleted;
-use roost_cluster::{Committed, MAX_DEFERRAL, Pending, SubmitError};
+use roost_cluster::{Committed, Pending, SubmitError, Wait};
 use roost_protocol::{ErrorBody, Request, SendMessage};
 use roost_storage::bots::FullAnswer;
 use roost_storage::command::{Command, Condition, Ground, Rejection, Reply};
@@ -142,23 +141,9 @@ impl Service {
         Ok(done)
     }
 
-    /// Submits a command, bypassing the budget. A deferred one may wait for the next entry.
-    pub(crate) fn forward(
-        &self,
-        command: Command,
-        deadline: Instant,
-        is_deferred: bool,
-    ) -> Pending {
-        self.cluster.defer(
-            command,
-            if is_deferred { MAX_DEFERRAL } else { Duration::ZERO },
-            deadline,
-        )
-    }
-
-    /// Ends the wait of a device's deferred commands, with an acknowledgement that has no effect.
+    /// Ends the wait of a device's lazy commands, with an acknowledgement that has no effect.
     pub fn hurry(&self, device: &DeviceSession) {
-        drop(self.start_acknowledgement(device, 0, Duration::ZERO, Instant::now()));
+        drop(self.start_acknowledgement(device, 0, Wait::None, Instant::now()));
     }
 
     /// Starts a write, ordered after all earlier ones in `turns`. This call fixes the order, not the later wait.
@@ -210,11 +195,16 @@ impl Service {
                 let permit = self.permit(&origin.user, &command, now);
                 let mut permit =
                     permit.inspect_err(|_| taken.iter().for_each(|it| self.refund(it)))?;
-                permit.is_deferred = checks.device.is_some()
-                    && matches!(request, Request::Read(_))
-                    && turns.defers_read(now);
+                let wait = match (&request, &charge) {
+                    // A session that has used up its share reads nothing that could end the wait.
+                    (Request::Read(read), Some(Charge { is_last: false, .. })) => {
+                        turns.wait_of_read(read.lazy, now)
+                    }
+                    _ => Wait::None,
+                };
+                permit.is_lazy = wait != Wait::None;
                 let command = command.only_if(basis.condition(&origin.user));
-                let pending = self.forward(command, deadline, permit.is_deferred);
+                let pending = self.cluster.submit_lazily(command, wait, deadline);
                 let turn = turns.next(Some(basis.version()));
                 Stage::Conditional(
                     Submission { origin, request, taken, turn, deadline },
@@ -272,7 +262,7 @@ impl Service {
         Ok(message)
     }
 
-    /// Starts a device's acknowledgement, which may `wait` for the next entry. No setting governs it, and no command depends on it.
+    /// Starts a device's acknowledgement, which may `wait` in the lazy lane. No setting governs it, and no command depends on it.
     ///
     /// # Errors
     /// Why the budget has no capacity for it.
@@ -280,13 +270,13 @@ impl Service {
         &self,
         device: &DeviceSession,
         seq: u64,
-        wait: Duration,
+        wait: Wait,
         now: Instant,
     ) -> Result<Started, SubmitError> {
         let command =
             Command::Acknowledge { user: device.user.clone(), device: device.device.clone(), seq };
         let permit = self.permit(&device.user, &command, now)?;
-        let pending = self.cluster.defer(command, wait, now + self.options.request_timeout);
+        let pending = self.cluster.submit_lazily(command, wait, now + self.options.request_timeout);
         Ok(Started(Stage::Submitted(permit, pending), None))
     }
 
@@ -370,7 +360,7 @@ impl Service {
                 None => {}
             }
         }
-        if let Some(device) = checks.device.filter(|_| turn.is_behind_deferred()) {
+        if let Some(device) = checks.device.filter(|_| turn.is_behind_lazy()) {
             self.hurry(device);
         }
         let checked = check.run_checks(&mut turn, taken, undecided, filter_result).await;

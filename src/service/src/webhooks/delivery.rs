@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use roost_cluster::jobs::{self, Job};
-use roost_cluster::{Committed, SubmitError};
+use roost_cluster::{Committed, SubmitError, Wait};
 use roost_outbound::Backoff;
 use roost_storage::bots::{FullAnswer, MAX_ANSWERS};
 use roost_storage::command::{Command, Condition, Rejection, Reply};
@@ -354,11 +354,12 @@ impl DeliveryStep<'_> {
         let Receiver { service, id, settings, .. } = self.to;
         let bot = settings.user.as_ref().filter(|_| !answers.is_empty());
         // A bot's user is waiting, and a backlog must not be slowed down.
-        let is_deferred = self.source.is_feed() && next - taken < BATCH as u64;
+        let is_lazy = self.source.is_feed() && next - taken < BATCH as u64;
+        let wait = if is_lazy { Wait::Brief } else { Wait::None };
         let command = Command::DeliverFull { id: id.clone(), taken, next, answers };
         let done = match bot {
             Some(bot) => reply(service, id, bot, &command).await.ok(),
-            None => service.forward(command, service.deadline(), is_deferred).await.ok(),
+            None => service.cluster.submit_lazily(command, wait, service.deadline()).await.ok(),
         };
         self.handle_commit(done).await
     }

@@ -171,7 +171,7 @@ impl Device for OnlineDevice {
 
     fn acknowledge(&mut self, last: bool) -> anyhow::Result<()> {
         let request = if last { Purpose::LastAck } else { Purpose::Ack };
-        self.outgoing.push((request, Request::Ack(build!(Ack { seq: self.seq }))));
+        self.outgoing.push((request, Request::Ack(build!(Ack { seq: self.seq, lazy: !last }))));
         Ok(())
     }
 

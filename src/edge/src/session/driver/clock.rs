@@ -51,7 +51,7 @@ impl<L: Link> Driver<L> {
         self.deadlines.release = held.map(|held| {
             let latest = match held {
                 Held::Echo => self.now + ECHO_HOLD,
-                Held::Push | Held::Acks => self.context.load.hold_until(self.now),
+                Held::Push => self.context.load.hold_until(self.now),
             };
             self.deadlines.release.map_or(latest, |earlier| earlier.min(latest))
         });
