@@ -313,7 +313,8 @@ impl Client {
         let seq = self.random.within(low, connection.seen);
         let op = Op::Ack { user: self.user.clone(), device: self.device.clone(), seq };
         let call = self.shared.record.begin(caller, op);
-        match connection.call(Request::Ack(build!(Ack { seq, lazy: seq % 5 == 0 }))).await {
+        match connection.call(Request::Ack(build!(Ack { seq, lazy: seq.is_multiple_of(5) }))).await
+        {
             Ok(Response::Acked(acked)) => {
                 self.applied = self.applied.max(acked.applied);
                 self.shared.record.ok(caller, call, Answer::Acked { cursor: acked.cursor });

@@ -84,7 +84,7 @@ impl Client {
                 let reaction = (*self.random.pick(&["+1", "+1", "❤", &long])).into();
                 O::React(build!(React { conversation, seq, reaction, on }))
             }
-            K::Read => O::Read(build!(MarkRead { conversation, seq, lazy: seq % 5 == 0 })),
+            K::Read => O::Read(build!(MarkRead { conversation, seq, lazy: seq.is_multiple_of(5) })),
             K::Pin => O::Pin(build!(Pin { conversation, seq, on })),
             K::Arrange => O::Arrange(build!(Arrange {
                 conversation,
