@@ -42,6 +42,8 @@ UNUSED = {
     # `Stream` and `Live` send these, and are tested on real nodes.
     "edit": {"follows", "streaming"},
     "profiles": {"watch"},
+    # The caller awaits the read position.
+    "read": {"lazy"},
     # Only a node sets it.
     "set_profile": {"kind"},
     # Backends stream through `act`.
