@@ -26,11 +26,11 @@ export async function setUpTeam(size, flags) {
   afterEach(async () => {
     const errors = browser.contexts().flatMap((context) => context.pages().flatMap(errorsOf))
     for (const context of browser.contexts()) await context.close()
-    // The browser logs each refused request and worker.
+    // The browser logs each refused request and worker. Its words for a worker depend on how the connection ended.
     assert.deepEqual(
       errors.filter(
         (text) =>
-          !/^Failed to load resource|^Service Worker registration blocked|^An SSL certificate error/.test(
+          !/^Failed to load resource|^Service Worker registration blocked|^An .+ error occurred when fetching the script/.test(
             text,
           ),
       ),
