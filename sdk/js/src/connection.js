@@ -234,6 +234,11 @@ export class Dialer {
     return opened
   }
 
+  /** Whether a socket waits for `dial`. */
+  get hasOpened() {
+    return Boolean(this.#opened)
+  }
+
   /** Ends all handshakes, and closes a socket that `dial` has not returned. */
   cancel() {
     for (const end of this.#attempts) end()

@@ -560,6 +560,7 @@ export class Sync {
   async #pause({ code, retry_after_ms }) {
     const round = this.#round
     this.#failures += 1
+    if (this.#dialer.hasOpened) return
     // Another node does not help against full storage.
     const wait =
       round || code === 'storage' || retry_after_ms ? pause(round, retry_after_ms) : 200 * Math.random()

@@ -82,6 +82,13 @@ for (const nodes of [['a'], ['a', 'b', 'c']])
     assert.deepEqual([used(), live()], [[0], [0]])
   })
 
+test('a handshake that ends as the next one times out is used without a pause', async (test) => {
+  test.mock.method(Math, 'random', () => 0.99)
+  const { pass, used } = dialling(test, { a: SLOW_MS, b: SLOW_MS, c: SLOW_MS })
+  await pass(SLOW_MS + 2 * STEP_MS)
+  assert.deepEqual(used(), [0])
+})
+
 test('a silent node delays the next by a second at most, and is the next after that one', async (test) => {
   const { pass, used, live, sockets } = dialling(test, { a: Infinity, b: 0 })
   await pass(1_200)

@@ -79,6 +79,8 @@ export declare class Dialer {
         node: string;
         connection: Connection;
     } | undefined>;
+    /** Whether a socket waits for `dial`. */
+    get hasOpened(): boolean;
     /** Ends all handshakes, and closes a socket that `dial` has not returned. */
     cancel(): void;
 }
