@@ -379,7 +379,10 @@ async fn long_lists_are_compressed_on_request_but_no_response_with_a_secret() {
     let (is_gzip, compressed) = fetch(get(path), "br, gzip").await;
     assert!(is_gzip && compressed.len() < plain.len() / 3);
     let text = std::io::read_to_string(flate2::read::GzDecoder::new(&compressed[..])).unwrap();
-    assert_eq!(text.as_bytes(), plain);
+    // `applied` may differ, since a new node writes entries of its own.
+    let users = |text: &[u8]| serde_json::from_slice::<Value>(text).unwrap()["users"].take();
+    assert_eq!(users(&plain).as_array().unwrap().len(), 300);
+    assert_eq!(users(text.as_bytes()), users(&plain));
     assert!(fetch(get("/metrics"), "gzip").await.0);
     assert!(!fetch(get("/v1/users?limit=1"), "gzip").await.0);
 
