@@ -15,8 +15,9 @@ use crate::store::lookup::Lookup;
 use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::{Refusal, Tx};
 
-/// The copies that one command deletes, or the covered conversations that it passes.
-const SWEPT_PER_STEP: usize = 32;
+/// The copies that one command deletes, and the conversations that it checks against all holds.
+const SWEPT_PER_STEP: usize = 256;
+const CHECKED_PER_STEP: usize = 32;
 
 /// How a conversation lost a message, or a version of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,14 +106,23 @@ pub(super) fn begin_sweep(tx: &mut Tx<'_>) -> Result<(), Fault> {
 
 pub(crate) fn sweep(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
     let mut after: Option<Vec<u8>> = tx.decoded("the sweep of preserved messages", &sweep_key())?;
+    let (mut checked, mut uncovered) = (0, None);
     for _ in 0..SWEPT_PER_STEP {
         let Some(position) = after.take() else { break };
         let next = tx.metadata_after(all_of(Kind::Preserved), &position, 1)?.pop();
         let Some((key, value)) = next else { break };
         let id: ConversationId = Parts::of_metadata(&key)?.id()?;
-        if super::covers(tx, &id)? {
-            after = Some(self::key(&id, (u64::MAX, u64::MAX)));
-            continue;
+        if uncovered.as_ref() != Some(&id) {
+            if checked == CHECKED_PER_STEP {
+                after = Some(position);
+                break;
+            }
+            checked += 1;
+            if super::covers(tx, &id)? {
+                after = Some(self::key(&id, (u64::MAX, u64::MAX)));
+                continue;
+            }
+            uncovered = Some(id);
         }
         preserved::release(tx, &read(&value)?.files)?;
         metadata::put(tx, key.clone(), None)?;

@@ -110,3 +110,30 @@ async fn the_default_retention_reaches_all_conversations_and_binds_members() {
     ann.ok("set_retention", forever).await;
     node.node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lifted_hold_loses_many_copies_in_each_entry() {
+    let node = start().await;
+    let [mut ann] = Person::all(&node, ["ann"]).await;
+    node.admin_request("PUT", "/v1/holds/users/ann", Some(json!({ "note": "case 17" }))).await;
+    // More conversations than one step checks, and in the last more copies than it deletes.
+    let mut id = Value::Null;
+    for edits in [1; 40].into_iter().chain([300]) {
+        id = ann.create("Deals", &[], json!({})).await;
+        for _ in 0..edits {
+            let seq = ann.say(&id, "draft").await;
+            ann.ok("recall", json!({ "conversation": id, "seq": seq })).await;
+        }
+    }
+    let holds = async || node.admin_request("GET", "/v1/holds", None).await["preserved"].take();
+    let applied =
+        async || node.admin_request("GET", "/v1/cluster", None).await["applied"].as_u64().unwrap();
+    assert_eq!(holds().await, 340);
+    let before = applied().await;
+    node.admin_request("DELETE", "/v1/holds/users/ann", None).await;
+    eventually("the sweep", async || holds().await == 0).await;
+    assert_eq!(preserved(&node, &id).await, json!([]));
+    // The lifting, and three steps with their clocks; the node may add a few of its own.
+    assert!(applied().await - before < 18);
+    node.node.shutdown().await;
+}

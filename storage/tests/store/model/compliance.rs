@@ -1,6 +1,6 @@
 //! Reference model: the default retention, legal holds, and the copies that those keep.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use compact_str::CompactString;
 use roost_storage::command::{Outcome, Rejection, Reply};
@@ -14,7 +14,8 @@ use super::imports::require_valid;
 use super::{Model, forbidden, too_large};
 
 /// The copies that one command deletes, or the covered conversations that it passes.
-const SWEPT_PER_STEP: usize = 32;
+const SWEPT_PER_STEP: usize = 256;
+const CHECKED_PER_STEP: usize = 32;
 
 /// A copy's conversation, after the length of its ID, and its sequence and version.
 type Place = (usize, ConversationId, u64, u64);
@@ -176,6 +177,7 @@ impl Model {
     }
 
     pub(super) fn sweep_preserved(&mut self) -> Outcome {
+        let mut checked = BTreeSet::new();
         for _ in 0..SWEPT_PER_STEP {
             let Some(after) = self.compliance.sweep.take() else { break };
             let Some(place) =
@@ -183,6 +185,11 @@ impl Model {
             else {
                 break;
             };
+            checked.insert(place.1.clone());
+            if checked.len() > CHECKED_PER_STEP {
+                self.compliance.sweep = Some(after);
+                break;
+            }
             self.compliance.sweep = Some(Some(if self.is_under_hold(&place.1) {
                 (place.0, place.1, u64::MAX, u64::MAX)
             } else {
