@@ -243,12 +243,13 @@ impl SignIn {
         if !existing.is_empty() {
             return Err(unconfirmed(&existing));
         }
+        // First, so that no link ever signs a guest in as a member.
+        if let Some(guest) = guest {
+            let users: Vec<_> = checked.iter().map(|it| it.user.clone()).collect();
+            self.admit_guests(&users, guest).await?;
+        }
         let (open, url) = (&open(by, now_ms, INVITATION_MS), url.as_str());
         let invite = |Checked { user, name, owner }| async move {
-            // First, so that no link ever signs a guest in as a member.
-            if let Some(guest) = guest {
-                self.admit_guest(&user, guest).await?;
-            }
             let unused_name = owner.is_none().then(|| hash_text(&name));
             let prepare =
                 |it: &mut Record| (it.unused_name, it.is_released) = (unused_name.clone(), false);

@@ -90,3 +90,21 @@ async fn no_operation_takes_a_guest_beyond_its_conversations() {
     assert_eq!(sam.browse(json!({})).await, json!(["Project", "Secret"]));
     node.node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_list_of_guests_joins_a_conversation_in_one_change() {
+    let node = start().await;
+    let [mut ann] = Person::all(&node, ["ann"]).await;
+    let id = ann.create("Project", &[], json!({})).await;
+    let before = ann.say(&id, "before").await.as_u64().unwrap();
+    let people: Vec<_> = (0..100).map(|n| json!({ "user": format!("guest{n}") })).collect();
+    let until_ms = roost_cluster::host::unix_ms() + 3_600_000;
+    let list =
+        json!({ "people": people, "guest": { "until_ms": until_ms, "conversations": [id] } });
+    node.admin_request("POST", "/v1/sign-in/invitations", Some(list)).await;
+    assert!(ann.say(&id, "after").await.as_u64().unwrap() <= before + 2);
+    assert_eq!(ann.summary(&id).await["member_count"], 101);
+    let profiles = ann.ok("profiles", json!({ "users": ["guest0", "guest99"] })).await;
+    assert_eq!([&profiles["guest0"]["kind"], &profiles["guest99"]["kind"]], ["guest"; 2]);
+    node.node.shutdown().await;
+}

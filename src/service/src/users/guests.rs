@@ -1,5 +1,6 @@
 //! Makes a user a guest, or a member again.
 
+use futures_util::future::try_join_all;
 use roost_api::access::{Guest, GuestStatus};
 use roost_protocol::{AddMembers, ErrorBody, ErrorCode, build};
 use roost_storage::command::Command;
@@ -10,6 +11,9 @@ use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error, field};
 use crate::limits::{MAX_GUEST_CONVERSATIONS, check_count};
 use crate::{Admin, Service};
+
+/// Commands in flight at a time, which then share log entries.
+const CONCURRENCY: usize = 64;
 
 impl Service {
     /// Checks a guest's end and conversations. Call it after a read barrier.
@@ -28,16 +32,16 @@ impl Service {
         guest.conversations.iter().map(check).collect()
     }
 
-    /// Makes a user a guest, and then adds it to its conversations.
-    pub async fn admit_guest(&self, user: &UserId, guest: &Guest) -> Result<(), ErrorBody> {
-        let (conversations, until_ms) = (self.check_guest(guest)?, Some(guest.until_ms));
-        self.commit(Command::SetKind {
-            user: user.clone(),
-            kind: Some(UserKind::Guest { until_ms }),
-        })
-        .await?;
+    /// Makes users guests, and then adds them to their conversations, with one change in each.
+    pub async fn admit_guests(&self, users: &[UserId], guest: &Guest) -> Result<(), ErrorBody> {
+        let conversations = self.check_guest(guest)?;
+        let kind = Some(UserKind::Guest { until_ms: Some(guest.until_ms) });
+        for some in users.chunks(CONCURRENCY) {
+            let mark = |user: &UserId| self.commit(Command::SetKind { user: user.clone(), kind });
+            try_join_all(some.iter().map(mark)).await?;
+        }
         for id in conversations {
-            let members = vec![user.as_str().into()];
+            let members = users.iter().map(|user| user.as_str().into()).collect();
             self.as_backend(build!(AddMembers { conversation: id.into(), members })).await?;
         }
         Ok(())
@@ -57,7 +61,7 @@ impl Service {
             _ if access.kind == Some(UserKind::Bot) => {
                 return Err(bad_request("this user is a bot"));
             }
-            Some(guest) => self.admit_guest(&id, guest).await?,
+            Some(guest) => self.admit_guests(&[id], guest).await?,
             None if access.is_guest() => {
                 self.commit(Command::SetKind { user: id, kind: None }).await?;
             }
