@@ -1,5 +1,8 @@
 //! Incoming webhooks take what programs send to Slack's, and answer as Slack does.
 
+use futures_util::future::{join_all, ready};
+use futures_util::{StreamExt as _, stream};
+use roost_service::limits::MAX_INCOMING_WEBHOOKS;
 use serde_json::json;
 
 use super::{Person, column, start};
@@ -60,5 +63,24 @@ async fn an_incoming_webhook_posts_to_its_conversation_until_it_is_revoked() {
     }
     node.admin_request("DELETE", &format!("/v1/incoming-webhooks/{bot}"), None).await;
     assert_eq!(post(secret, text).await, "404 no_service");
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn concurrent_requests_do_not_pass_the_limit_of_incoming_webhooks() {
+    let node = start().await;
+    let [mut ann] = Person::all(&node, ["ann"]).await;
+    let hook = json!({ "conversation": ann.create("Ops", &[], json!({})).await, "name": "Alerts" });
+    let (client, token) = (roost_outbound::builder().build().unwrap(), node.admin());
+    let create = async |_| {
+        let post = client.post(format!("http://{}/v1/incoming-webhooks", node.address()));
+        post.bearer_auth(&token).json(&hook).send().await.unwrap().status() == 201
+    };
+    let attempts = stream::iter(0..MAX_INCOMING_WEBHOOKS - 1).map(create).buffer_unordered(32);
+    assert!(attempts.all(ready).await);
+    let created = join_all((0..8).map(create)).await.into_iter().filter(|it| *it).count();
+    let listed = node.admin_request("GET", "/v1/incoming-webhooks", None).await;
+    assert!(created <= 1);
+    assert_eq!(listed["webhooks"].as_array().unwrap().len(), MAX_INCOMING_WEBHOOKS - 1 + created);
     node.node.shutdown().await;
 }

@@ -106,8 +106,7 @@ impl Service {
         if !roost_search::is_visible_name(name) {
             return Err(bad_request("`name` is empty"));
         }
-        let count = self.incoming_webhooks(by).await?.webhooks.len();
-        check_count("incoming webhooks", count + 1, MAX_INCOMING_WEBHOOKS)?;
+        self.check_incoming_count(1).await?;
         let record = self.reads.read_inline(|view| view.conversation(&conversation))?;
         let Some(record) = record.filter(|_| !conversation.is_direct()) else {
             return Err(error(ErrorCode::NotFound, "group or channel not found"));
@@ -123,6 +122,11 @@ impl Service {
         self.commit(Command::SetMetadata { about: MetadataKey::User(bot), value: Some(profile) })
             .await?;
         self.commit(metadata_command(MetadataKey::IncomingWebhook(hook), Some(&stored))?).await?;
+        // Others may have been created meanwhile.
+        if let Err(why) = self.check_incoming_count(0).await {
+            self.revoke_incoming_webhook(by, &id).await?;
+            return Err(why);
+        }
         let base = active::load(self)?.sign_in_url.clone().unwrap_or(default_url);
         Ok(IncomingWebhook {
             url: Some(base + &HOOK_PATH.fill([&format!("{id}.{secret}")])),
@@ -132,6 +136,12 @@ impl Service {
             name: name.to_owned(),
             created_at_ms: stored.created_at_ms,
         })
+    }
+
+    async fn check_incoming_count(&self, new: usize) -> Result<(), ErrorBody> {
+        self.read_barrier().await?;
+        let count = self.reads.view(|view| Ok(view.incoming_webhooks(None, usize::MAX)?.len()));
+        check_count("incoming webhooks", count.await? + new, MAX_INCOMING_WEBHOOKS)
     }
 
     /// Revokes an incoming webhook. Its messages keep their name.
