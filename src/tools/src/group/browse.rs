@@ -2,6 +2,7 @@
 
 use clap::Args;
 use roost_client::Requests as _;
+use roost_protocol::limits::MAX_PAGE;
 use roost_protocol::{Browse as Request, ListedConversation, Switch, build};
 
 use crate::connect::as_user;
@@ -32,7 +33,8 @@ impl Browse {
         let found = as_user(&options, async |client| {
             let mut request = build!(Request {
                 text: self.text.as_deref().map(Into::into),
-                archived: self.archived
+                archived: self.archived,
+                limit: Some(MAX_PAGE as u32)
             });
             let mut found = Vec::new();
             loop {
