@@ -223,6 +223,14 @@ impl<T> Batches<T> {
         Some((items, size))
     }
 
+    /// The first item of the next batch.
+    pub(crate) fn first_mut(&mut self) -> Option<&mut T> {
+        if self.waiting.is_empty() {
+            self.waiting.extend(self.queue.try_recv().ok());
+        }
+        self.waiting.front_mut()
+    }
+
     /// While only lazy items wait, takes more from the queue until the first of them is due.
     async fn await_company(&mut self, lazy_until: &impl Fn(&T) -> Option<Instant>) {
         // `None` is the least, so one item that is not lazy ends the wait.

@@ -23,7 +23,7 @@ use roost_raft::jobs::{self, Job};
 use roost_raft::{NodeId, ProposeError, Timing};
 use roost_storage::command::{Command, Outcome};
 use roost_storage::planted::{self, Bug};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::batch::{Batches, Size};
@@ -55,6 +55,7 @@ struct QueuedCommand {
 pub(crate) struct Forwarder {
     queue: mpsc::Sender<QueuedCommand>,
     waiting_bytes: Arc<AtomicUsize>,
+    hurried: Arc<Notify>,
     /// The log index of the newest batch whose outcomes were reported, rejections too.
     pub(crate) decided: Arc<AtomicU64>,
 }
@@ -80,12 +81,17 @@ impl Forwarder {
         let waiting_bytes = Arc::new(AtomicUsize::new(0));
         // It outlives the replica, to refuse commands with the right error.
         let jobs = group.jobs().new_group();
-        let decided = Arc::default();
+        let (decided, hurried) = (Arc::default(), Arc::default());
         let route =
             Route { group, proposer, latencies, incarnation, decided: Arc::clone(&decided) };
-        let run = run(route, waiting, waiting_bytes.clone());
+        let run = run(route, waiting, waiting_bytes.clone(), Arc::clone(&hurried));
         jobs.spawn_critical(Job::on_demand("forwarder"), run.boxed());
-        Self { queue, waiting_bytes, decided }
+        Self { queue, waiting_bytes, hurried, decided }
+    }
+
+    /// Ends the wait of the lazy commands that are queued.
+    pub(crate) fn hurry(&self) {
+        self.hurried.notify_one();
     }
 
     /// Queues a command. Its order is fixed by this call.
@@ -113,7 +119,12 @@ impl Forwarder {
     }
 }
 
-async fn run(route: Route, queue: mpsc::Receiver<QueuedCommand>, waiting_bytes: Arc<AtomicUsize>) {
+async fn run(
+    route: Route,
+    queue: mpsc::Receiver<QueuedCommand>,
+    waiting_bytes: Arc<AtomicUsize>,
+    hurried: Arc<Notify>,
+) {
     let mut batches = Batches::of(queue, route.group.timing());
     let mut window = Window::new(&route);
     let size_of = |waiting: &QueuedCommand| Size::of(&route.group.replica, &waiting.command);
@@ -124,6 +135,10 @@ async fn run(route: Route, queue: mpsc::Receiver<QueuedCommand>, waiting_bytes: 
             tokio::select! {
                 biased;
                 Some(event) = window.events.next() => window.on_event(event),
+                // One command that is not lazy takes the others along.
+                () = hurried.notified() => if let Some(first) = batches.first_mut() {
+                    first.due.lazy_until = None;
+                },
                 next = batches.next(size_of, lazy_until), if is_open => {
                     let Some((commands, size)) = next else { return false };
                     waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);

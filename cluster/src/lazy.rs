@@ -16,10 +16,9 @@ const LONG_TICK_MS: u64 = 12 * BRIEF_TICK_MS;
 pub(crate) const GATHERING: Duration = Duration::from_millis(10);
 
 /// How long a command may wait in the lazy lane.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Wait {
     /// It is not lazy.
-    #[default]
     None,
     /// Up to 100 ms.
     Brief,

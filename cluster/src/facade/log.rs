@@ -27,6 +27,11 @@ impl Cluster {
         self.inner.submitter.submit_when(command, Due { deadline, lazy_until })
     }
 
+    /// Ends the wait of this node's lazy commands.
+    pub fn hurry(&self) {
+        self.inner.submitter.forwarder.hurry();
+    }
+
     /// Latency of the commands submitted here, from submission to outcome.
     pub fn acknowledged(&self) -> &Timings {
         &self.inner.submitter.acknowledged.times

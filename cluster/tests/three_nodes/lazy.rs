@@ -29,3 +29,23 @@ async fn the_lazy_commands_of_all_nodes_become_one_entry() {
     }
     panic!("no round shared an entry");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hurried_command_waits_for_no_other() {
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let nodes = harness.start_three(&storages).await;
+    let (node, mut streak) = (&nodes[0].0, 0);
+    for round in 0..ROUNDS {
+        let command = |name| send("alice", "bob", &format!("{name}{round}"));
+        let lazy = node.submit_lazily(command("lazy"), Wait::Long, test_deadline());
+        node.hurry();
+        sleep(Duration::from_millis(100)).await;
+        let later = node.submit(command("later"), test_deadline()).await.unwrap();
+        streak = if lazy.await.unwrap().index < later.index { streak + 1 } else { 0 };
+        // A tick alone would do that in one round of ten.
+        if streak == 4 {
+            return;
+        }
+    }
+    panic!("the commands kept sharing an entry");
+}

@@ -4,10 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roost_cluster::{Wait, jobs};
+use futures_util::future::{BoxFuture, try_join_all};
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use parking_lot::Mutex;
+use roost_cluster::{SubmitError, Wait, jobs};
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
-use roost_storage::model::WebhookId;
+use roost_storage::model::{UserId, WebhookId};
 use roost_storage::store::MetadataKey;
 use roost_storage::webhooks::Webhook;
 use tokio::task::{Id, JoinSet};
@@ -70,6 +73,7 @@ pub(super) async fn run(
         read: Progress::after(0),
         last_large: 0,
         saved: None,
+        saving: None,
         grace: Grace::default(),
         queue: Queue::default(),
         badges: Badges::default(),
@@ -100,6 +104,9 @@ pub(super) async fn run(
     }
 }
 
+/// Progress that waits in the lazy lane, while the sender goes on.
+type Saving = BoxFuture<'static, Result<Option<Progress>, SubmitError>>;
+
 struct Task<'a> {
     service: &'a Arc<PushSenders>,
     name: &'a str,
@@ -112,6 +119,8 @@ struct Task<'a> {
     last_large: u64,
     /// The progress as last read or written.
     saved: Option<Progress>,
+    /// The mutex only lets the task be borrowed across an await.
+    saving: Option<Mutex<Saving>>,
     grace: Grace,
     queue: Queue,
     badges: Badges,
@@ -220,7 +229,9 @@ impl Task<'_> {
         }
         if self.queue.ready() < MAX_READY_DEVICES.0 {
             let (scanner, from) = (scanner.clone(), self.read.small.clone());
-            let scanned = reads.view(move |view| scanner.small(view, from)).await?;
+            let events = (reads.queue_bounds(&UserId::feed())?.tail + 1).saturating_sub(from.seq);
+            let scanned =
+                reads.look_up(events, move |view| scanner.small(view, from.clone())).await?;
             self.read.small = self.take(scanned).await;
         }
         if self.read.large.seq <= self.last_large && self.queue.ready() < MAX_READY_DEVICES.1 {
@@ -398,29 +409,29 @@ impl Task<'_> {
             self.dropped(count, why);
         }
         self.service.metrics.outbound.waiting(self.name).set(self.queue.len() as u64);
+        if let Some(saving) = &mut self.saving {
+            let Some(saved) = saving.get_mut().now_or_never() else { return Ok(()) };
+            self.saving = None;
+            self.saved = saved.map_err(|why| submit_error(&why))?;
+        }
         let read = (self.read.small.clone(), self.read.large.clone());
         let progress = Progress::of(read, &self.queue, &self.grace);
         let (position, hook) = (progress.position(), self.hook()?);
-        // No request is started meanwhile.
-        let wait = if self.queue.ready() == 0 { Wait::Brief } else { Wait::None };
-        let service = self.service;
-        let commit = async |command| {
-            let done = service.submit_lazily(command, wait, service.deadline()).await;
-            done.map_err(|why| submit_error(&why))
-        };
+        let mut commands = Vec::new();
         // The position first: without a progress record, the next leader repeats all since.
         if position > hook.next || hook.taken < hook.next {
             // A webhook's `next` is its call under way. Here all up to it is done, and `taken` follows a step later.
             let (id, next) = (self.id.clone(), position.max(hook.next));
-            commit(Command::DeliverFull { id, taken: hook.next, next, answers: Vec::new() })
-                .await?;
+            commands.push(Command::DeliverFull { id, taken: hook.next, next, answers: Vec::new() });
         }
         let record = Some(progress).filter(|it| *it != Progress::after(position));
         if record != self.saved {
             let key = MetadataKey::WebhookBacklog(self.id.clone());
-            commit(settings::metadata_command(key, record.as_ref())?).await?;
-            self.saved = record;
+            commands.push(settings::metadata_command(key, record.as_ref())?);
         }
+        let submit = |it| self.service.submit_lazily(it, Wait::Long, self.service.deadline());
+        let done = try_join_all(commands.into_iter().map(submit));
+        self.saving = Some(Mutex::new(done.map_ok(|_| record).boxed()));
         Ok(())
     }
 }

@@ -141,9 +141,9 @@ impl Service {
         Ok(done)
     }
 
-    /// Ends the wait of a device's lazy commands, with an acknowledgement that has no effect.
-    pub fn hurry(&self, device: &DeviceSession) {
-        drop(self.start_acknowledgement(device, 0, Wait::None, Instant::now()));
+    /// Ends the wait of this node's lazy commands.
+    pub fn hurry(&self) {
+        self.cluster.hurry();
     }
 
     /// Starts a write, ordered after all earlier ones in `turns`. This call fixes the order, not the later wait.
@@ -347,6 +347,9 @@ impl Service {
     ) -> Result<Committed, Failure> {
         let Check { origin, deadline, .. } = check;
         let checks = origin.caller.checks();
+        if turn.is_behind_lazy() {
+            self.cluster.hurry();
+        }
         let mut filter_result = None;
         if let Some(cached_settings) = cached_settings {
             match check.try_optimistic(&mut turn, cached_settings, &mut filter_result).await {
@@ -359,9 +362,6 @@ impl Service {
                 }
                 None => {}
             }
-        }
-        if let Some(device) = checks.device.filter(|_| turn.is_behind_lazy()) {
-            self.hurry(device);
         }
         let checked = check.run_checks(&mut turn, taken, undecided, filter_result).await;
         turn.wait_for_earlier().await;

@@ -346,8 +346,20 @@ impl DeliveryStep<'_> {
 
     /// Commits the call's success and the next call's range.
     async fn advance(&self, replies: Vec<FullAnswer>) -> Step {
-        let taken = self.hook.next;
-        self.commit_cursor(taken, self.batch_end(taken).await.unwrap_or(taken), replies).await
+        let Receiver { service, id, settings, .. } = self.to;
+        let (taken, mut growth) = (self.hook.next, service.hub.queue_grew(&settings.queue()));
+        let mut next = self.batch_end(taken).await.unwrap_or(taken);
+        if next == taken && self.source.is_feed() {
+            // Nobody waits for this. If an event comes first, its range takes this along.
+            let command = Command::DeliverFull { id: id.clone(), taken, next, answers: Vec::new() };
+            let done = service.cluster.submit_lazily(command, Wait::Long, service.deadline());
+            tokio::select! {
+                biased;
+                done = done => return self.handle_commit(done.ok()).await,
+                _ = growth.changed() => next = self.batch_end(taken).await.unwrap_or(taken),
+            }
+        }
+        self.commit_cursor(taken, next, replies).await
     }
 
     async fn commit_cursor(&self, taken: u64, next: u64, answers: Vec<FullAnswer>) -> Step {
