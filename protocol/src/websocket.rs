@@ -1,8 +1,8 @@
 //! Server-side WebSocket framing (RFC 6455, section 5).
 //!
 //! An idle connection needs no memory here: the caller owns the buffer, and whole messages are split off without
-//! copying. Extensions are not supported. Lengths are validated before allocating. The opening and closing handshakes
-//! are handled elsewhere.
+//! copying. Lengths are validated before allocating. The opening and closing handshakes are handled elsewhere, and so
+//! is the compression of RFC 7692, of which only the frames' bit is known here.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 
@@ -20,7 +20,8 @@ const PROTOCOL_ERROR: u16 = 1002;
 const INVALID_TEXT: u16 = 1007;
 
 const FIN: u8 = 0x80;
-const RESERVED: u8 = 0x70;
+const COMPRESSED: u8 = 0x40;
+const RESERVED: u8 = 0x30;
 const MASKED: u8 = 0x80;
 
 /// A frame's type.
@@ -79,6 +80,13 @@ pub enum Incoming {
     Text(Bytes),
     /// A whole message of bytes.
     Binary(Bytes),
+    /// A whole compressed message.
+    Compressed {
+        /// Whether it inflates to text.
+        is_text: bool,
+        /// Its DEFLATE blocks.
+        blocks: Bytes,
+    },
     /// To be answered with a pong of the same bytes.
     Ping(Bytes),
     /// A ping response or heartbeat.
@@ -101,6 +109,7 @@ pub enum WebSocketError {
 /// A parsed frame header. `bytes` is the header's own length.
 struct Header {
     fin: bool,
+    is_compressed: bool,
     opcode: Opcode,
     payload: usize,
     key: [u8; KEY_BYTES],
@@ -110,8 +119,8 @@ struct Header {
 /// Cuts a client's bytes into messages.
 #[derive(Debug, Default)]
 pub struct WebSocketDecoder {
-    /// The fragmented message being reassembled: whether it is text, and its bytes so far.
-    fragments: Option<(bool, BytesMut)>,
+    /// The fragmented message being reassembled: whether it is text and is compressed, and its bytes so far.
+    fragments: Option<((bool, bool), BytesMut)>,
 }
 
 impl WebSocketDecoder {
@@ -153,6 +162,9 @@ impl WebSocketDecoder {
 
     fn check(&self, header: &Header) -> Result<(), WebSocketError> {
         let violation = |what| Err(WebSocketError::Violation(what));
+        if header.is_compressed && !matches!(header.opcode, Opcode::Text | Opcode::Binary) {
+            return violation("only a message's first frame may be marked as compressed");
+        }
         if header.opcode.is_control() {
             return match header.fin && header.payload <= MAX_CONTROL_BYTES {
                 true => Ok(()),
@@ -182,19 +194,23 @@ impl WebSocketDecoder {
             Opcode::Text => true,
             Opcode::Binary | Opcode::Continuation => false,
         };
-        let (text, whole) = match self.fragments.take() {
-            Some((text, mut bytes)) => {
+        let (kind, whole) = match self.fragments.take() {
+            Some((kind, mut bytes)) => {
                 bytes.extend_from_slice(&payload);
-                (text, bytes)
+                (kind, bytes)
             }
-            None => (text, payload),
+            None => ((text, header.is_compressed), payload),
         };
         if !header.fin {
-            self.fragments = Some((text, whole));
+            self.fragments = Some((kind, whole));
             return None;
         }
         let whole = whole.freeze();
-        Some(if text { Incoming::Text(whole) } else { Incoming::Binary(whole) })
+        Some(match kind {
+            (is_text, true) => Incoming::Compressed { is_text, blocks: whole },
+            (true, false) => Incoming::Text(whole),
+            (false, false) => Incoming::Binary(whole),
+        })
     }
 }
 
@@ -223,7 +239,8 @@ fn header(buffer: &[u8]) -> Result<Option<Header>, WebSocketError> {
     let Ok(payload) = usize::try_from(length) else { return Err(WebSocketError::TooLarge) };
     let Some(key) = rest[wide..].first_chunk::<KEY_BYTES>() else { return Ok(None) };
     let bytes = 2 + wide + KEY_BYTES;
-    Ok(Some(Header { fin: first & FIN != 0, opcode, payload, key: *key, bytes }))
+    let (fin, is_compressed) = (first & FIN != 0, first & COMPRESSED != 0);
+    Ok(Some(Header { fin, is_compressed, opcode, payload, key: *key, bytes }))
 }
 
 fn unmask(payload: &mut [u8], key: [u8; KEY_BYTES]) {
@@ -261,8 +278,24 @@ pub fn write_header(opcode: Opcode, payload: usize, buffer: &mut [u8; MAX_HEADER
 
 /// A server's whole frame.
 pub fn frame(opcode: Opcode, payload: &[u8]) -> Bytes {
+    frame_with(0, opcode, payload)
+}
+
+/// A server's whole frame, with its payload replaced by what `deflate` makes of it.
+pub fn compressed(frame: &[u8], deflate: impl FnOnce(&[u8]) -> Option<Vec<u8>>) -> Option<Bytes> {
+    let (opcode, payload) = match frame {
+        [first, 126, _, _, payload @ ..]
+        | [first, 127, _, _, _, _, _, _, _, _, payload @ ..]
+        | [first, ..126, payload @ ..] => (Opcode::of(*first)?, payload),
+        _ => return None,
+    };
+    Some(frame_with(COMPRESSED, opcode, &deflate(payload)?))
+}
+
+fn frame_with(bits: u8, opcode: Opcode, payload: &[u8]) -> Bytes {
     let mut buffer = [0; MAX_HEADER_BYTES];
     let start = write_header(opcode, payload.len(), &mut buffer);
+    buffer[start] |= bits;
     let mut out = BytesMut::with_capacity(MAX_HEADER_BYTES - start + payload.len());
     out.extend_from_slice(&buffer[start..]);
     out.extend_from_slice(payload);
@@ -334,15 +367,33 @@ mod tests {
     }
 
     #[test]
+    fn the_first_fragment_says_whether_a_message_is_compressed() {
+        let frames = [masked(false, COMPRESSED | 1, b"a"), masked(true, 0, b"b")].concat();
+        let expected = Incoming::Compressed { is_text: true, blocks: Bytes::from_static(b"ab") };
+        assert_eq!(decode(&frames), Ok(vec![expected]));
+    }
+
+    #[test]
+    fn a_frame_of_any_length_is_compressed_without_its_header() {
+        for len in [1, 125, 126, 65_535, 65_536] {
+            let deflate = |payload: &[u8]| (payload == vec![7; len]).then(|| vec![9]);
+            let packed = compressed(&frame(Opcode::Binary, &vec![7; len]), deflate);
+            assert_eq!(packed.unwrap()[..], [0xc2, 1, 9]);
+        }
+    }
+
+    #[test]
     fn what_no_client_may_send_is_refused() {
         let unmasked = vec![0x81, 0x00];
-        let reserved = vec![0xc1, 0x80, 0, 0, 0, 0];
+        let reserved = vec![0xa1, 0x80, 0, 0, 0, 0];
         let bad = [
             unmasked,
             reserved,
             masked(true, 3, b""),
             masked(true, 0, b"x"),
             [masked(false, 1, b"x"), masked(true, 1, b"y")].concat(),
+            masked(true, COMPRESSED | 9, b""),
+            [masked(false, COMPRESSED | 1, b"x"), masked(true, COMPRESSED, b"y")].concat(),
             masked(false, 9, b""),
             masked(true, 9, &[0; 126]),
         ];

@@ -72,4 +72,6 @@ mod providers;
 mod sign_in;
 mod acme;
 mod tls;
+mod http2;
+mod compression;
 mod wss;

@@ -50,7 +50,7 @@ async fn administer(node: &TestNode, method: &str, path: &str, body: Option<Valu
     assert!(status < 300, "{method} {path}: {response}");
 }
 
-async fn retire_shared_key(node: &TestNode) {
+pub(crate) async fn retire_shared_key(node: &TestNode) {
     administer(node, "DELETE", &format!("/v1/token-keys/{}", node.keys.token.kid), None).await;
 }
 

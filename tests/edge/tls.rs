@@ -13,7 +13,7 @@ use tokio_tungstenite::{Connector, MaybeTlsStream, client_async_tls_with_config}
 use crate::support::{JsonClient, TestNode, bodies};
 
 /// An HTTPS client that trusts only the cluster's CA.
-fn https_client(node: &TestNode) -> reqwest::Client {
+pub(crate) fn https_client(node: &TestNode) -> reqwest::Client {
     let authority = reqwest::Certificate::from_der(&node.keys.ca).unwrap();
     let client = roost_outbound::builder().add_root_certificate(authority);
     client.build().unwrap()

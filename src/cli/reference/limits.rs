@@ -183,7 +183,7 @@ fn searches() -> String {
         ("Highlights in a body or a file name", count(search::MAX_RANGES), "Further matches are not marked"),
         ("Work for one page", work, "Of what the reader can see. Then the page is short, with `more`"),
         ("Wait for the index", format!("{} s", search::MAX_LAG.as_secs()), "Then the page has `complete: false`"),
-        ("Searches of a user at a node", format!("{} a minute", service::SEARCHES_PER_MINUTE), "`rate_limited`; all may come at once"),
+        ("Searches of a user at a node", format!("{} a minute", service::SEARCHES_PER_MINUTE), "`rate_limited`; all may come at once. Searches for people and pages of `browse` count too"),
         ("Concurrent searches of a user at a node", "1".to_owned(), "Further ones wait, and get `overloaded` at their deadline"),
         ("Searches at a node", at_once, "`overloaded` (HTTP 503)"),
     ])
@@ -201,6 +201,7 @@ fn transports() -> String {
         ("Reads that may need the disk, at once on a node", count(service::MAX_RUNNING_READS), &reads),
         ("HTTP request line and headers", bytes(http::MAX_HEAD_BYTES), "Includes the query; HTTP 431 or 414"),
         ("HTTP headers", count(http::MAX_HEADERS), "HTTP 431"),
+        ("Requests in progress on an HTTP/2 connection", count(http::MAX_HTTP2_STREAMS as usize), "Clients queue the others, or open another connection"),
         ("Parameter in an HTTP path", bytes(protocol::MAX_ID_BYTES), "After percent-decoding; `bad_request`. URL parsers resolve the IDs `.` and `..`, so the SDKs and commands refuse them there"),
         ("HTTP request body", bytes(http::MAX_REQUEST_BODY_BYTES), "As encoded; not for uploads"),
         ("The same, on a route without a token", bytes(http::MAX_PUBLIC_BODY_BYTES), ""),

@@ -16,3 +16,7 @@ pub const MAX_PUBLIC_BODY_BYTES: usize = 64 * 1024;
 pub const MAX_CONNECT_BYTES: usize = 2 * roost_protocol::limits::MAX_TOKEN_BYTES;
 /// Input or output up to this many bytes is part of a connection's own cost, and is never refused for lack of memory.
 pub const UNCLAIMED_BYTES: usize = 8 * 1024;
+/// Shortest response or frame that is compressed, in bytes. A shorter one takes about one packet anyway.
+pub const MIN_COMPRESSED_BYTES: usize = 2_048;
+/// Maximum requests in progress on one HTTP/2 connection.
+pub const MAX_HTTP2_STREAMS: u32 = 16;

@@ -32,6 +32,8 @@ use crate::tls::validity::Validity;
 /// Poll interval of the certificate files.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The ALPN ID of HTTP/2.
+pub const HTTP_2: &[u8] = b"h2";
 /// The ALPN ID of HTTP/1.1.
 const HTTP_1: &[u8] = b"http/1.1";
 /// The ALPN ID of ACME validation (RFC 8737), which is only a handshake.
@@ -210,7 +212,7 @@ pub fn acceptor(
         .with_cert_resolver(certificates.clone());
     // Tickets need no state here, so any number of clients can resume. Their key is rotated, and never leaves the process.
     config.ticketer = ring::Ticketer::new().map_err(|why| why.to_string())?;
-    config.alpn_protocols = vec![HTTP_1.to_vec(), ACME.to_vec()];
+    config.alpn_protocols = vec![HTTP_2.to_vec(), HTTP_1.to_vec(), ACME.to_vec()];
     Ok((TlsAcceptor::from(Arc::new(config)), certificates))
 }
 

@@ -1,22 +1,25 @@
-//! The slot and timeouts of one HTTP connection.
+//! The slot and timeouts of one HTTP connection, or of one stream of [HTTP/2](super::http2).
 //!
 //! A connection starts in an arrival slot, and moves to an HTTP slot for its first costly request. So idle connections
 //! cannot starve others, and health checks work even when all HTTP slots are taken. Once others wait, idle connections
 //! are evicted, and so are those of strangers who are slow to send or to read.
 
+use std::future::poll_fn;
 use std::net::IpAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::{Context as TaskContext, Poll};
 use std::time::Duration;
 
+use axum::BoxError;
 use axum::extract::Request;
 use axum::http::header::{ACCEPT, CONNECTION};
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse as _, Redirect, Response};
+use bytes::Bytes;
 use futures_util::task::AtomicWaker;
-use hyper::body::Incoming;
+use hyper::body::Body;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
@@ -36,7 +39,7 @@ use super::memory::Connection;
 use super::phase::{Phase, PhaseTracker};
 use crate::Context;
 use crate::bounds::slot_pool::{Origin, Slot};
-use crate::limits::MAX_HEAD_BYTES;
+use crate::limits::{MAX_HEAD_BYTES, MAX_HEADERS, UNCLAIMED_BYTES};
 use crate::listeners::origin::{FORWARDED_PROTO, requested_host};
 use crate::listeners::wire::TlsFlag;
 
@@ -57,6 +60,7 @@ const ARRIVAL_PATHS: [&str; 3] = [LIVENESS_PATH, READINESS_PATH, WEBSOCKET_PATH]
 pub(super) type Routes = TowerToHyperService<axum::Router>;
 
 /// A client's origin and transport security.
+#[derive(Clone)]
 pub(super) struct ClientInfo {
     pub(super) address: IpAddr,
     pub(super) origin: Origin,
@@ -88,7 +92,8 @@ impl Evict for HttpClient {
 
 /// The slot that a client holds.
 struct HeldSlot {
-    slot: Slot,
+    /// A stream has none until it gets an HTTP slot.
+    slot: Option<Slot>,
     is_provisional: bool,
 }
 
@@ -97,20 +102,40 @@ impl HttpClient {
         context: Arc<Context>,
         routes: Routes,
         client_info: ClientInfo,
-        slot: Slot,
-        tracker: PhaseTracker,
-    ) -> Self {
+        slot: Option<Slot>,
+    ) -> Arc<Self> {
         let held = Mutex::new(HeldSlot { slot, is_provisional: true });
-        Self {
+        Arc::new(Self {
             context,
             routes,
             client_info,
-            tracker,
+            tracker: PhaseTracker::begin(),
             held,
             lease: Mutex::default(),
             is_evicted: false.into(),
             task: AtomicWaker::new(),
-        }
+        })
+    }
+
+    /// The state for one of this connection's streams.
+    pub(super) fn new_stream(&self) -> Arc<Self> {
+        Self::new(Arc::clone(&self.context), self.routes.clone(), self.client_info.clone(), None)
+    }
+
+    pub(super) fn tracker(&self) -> &PhaseTracker {
+        &self.tracker
+    }
+
+    /// Runs `work`, which changes the phase, unless a timeout, an eviction or a revocation ends it first.
+    pub(super) async fn watch<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let timer = Box::pin(sleep_until(Instant::now()));
+        let mut watcher = TimeoutWatcher { http_client: self, timer, requested: None };
+        let mut work = pin!(work);
+        poll_fn(|cx| match work.as_mut().poll(cx) {
+            Poll::Ready(done) => Poll::Ready(Some(done)),
+            Poll::Pending => watcher.poll_end(cx).map(|()| None),
+        })
+        .await
     }
 
     pub(super) fn context(&self) -> &Arc<Context> {
@@ -118,7 +143,11 @@ impl HttpClient {
     }
 
     /// Answers a request.
-    pub(super) async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Result<Response, !> {
+    pub(super) async fn answer<B>(self: Arc<Self>, request: Request<B>) -> Result<Response, !>
+    where
+        B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
+    {
+        let (head_bytes, headers) = (head_bytes(&request), request.headers().len());
         let mut request = request.map(|body| self.tracker.handle(body));
         request.extensions_mut().insert(self.tracker.clone());
         request.extensions_mut().insert(Connection(Arc::<Self>::downgrade(&self)));
@@ -134,22 +163,25 @@ impl HttpClient {
             self.tracker.enter(Phase::Responding);
             return Ok(require_tls(&request));
         }
-        if head_bytes(&request) > MAX_HEAD_BYTES {
+        if head_bytes > MAX_HEAD_BYTES || headers > MAX_HEADERS {
             self.tracker.enter(Phase::Responding);
-            let message =
-                format!("the request line and headers are longer than {MAX_HEAD_BYTES} bytes");
+            let message = format!(
+                "the request line and headers exceed {MAX_HEAD_BYTES} bytes or {MAX_HEADERS} headers"
+            );
             let refusal = ApiError::new(ErrorCode::TooLarge, message);
             return Ok(refusal
                 .with_status(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE)
                 .into_response());
         }
-        let has_http_slot = self.acquire_slot(Duration::ZERO).await;
+        let has_http_slot = self.try_acquire_slot();
         // WeChat does not repeat a callback that is turned away.
         let uses_arrival_slot = !has_http_slot
             && (ARRIVAL_PATHS.contains(&request.uri().path())
                 || super::wechat::is_signed(&self.context, request.uri()));
+        // An arrival slot pays for one long head, and not for one in each stream.
+        let may_wait = head_bytes <= UNCLAIMED_BYTES || self.held.lock().slot.is_some();
         let has_http_slot =
-            has_http_slot || !uses_arrival_slot && self.acquire_slot(SLOT_TIMEOUT).await;
+            has_http_slot || !uses_arrival_slot && may_wait && self.acquire_slot().await;
         let mut response = if has_http_slot || uses_arrival_slot {
             self.routes.call(request).await?
         } else {
@@ -167,31 +199,34 @@ impl HttpClient {
         Ok(response)
     }
 
-    /// Acquires an HTTP slot, with a timeout. Returns whether the client has one.
-    async fn acquire_slot(&self, max_wait: Duration) -> bool {
-        if !self.held.lock().is_provisional {
-            return true;
+    /// Takes an HTTP slot if one is free. Returns whether the client has one.
+    pub(super) fn try_acquire_slot(&self) -> bool {
+        let is_provisional = self.held.lock().is_provisional;
+        !is_provisional || self.hold(self.context.gate.http.try_take(self.client_info.origin))
+    }
+
+    /// Waits for an HTTP slot. Returns whether the client has got one.
+    async fn acquire_slot(&self) -> bool {
+        self.hold(self.context.gate.http.take(self.client_info.origin, SLOT_TIMEOUT).await)
+    }
+
+    fn hold(&self, slot: Option<Slot>) -> bool {
+        let is_some = slot.is_some();
+        if is_some {
+            *self.held.lock() = HeldSlot { slot, is_provisional: false };
         }
-        let http = &self.context.gate.http;
-        let slot = match http.try_take(self.client_info.origin) {
-            None if !max_wait.is_zero() => http.take(self.client_info.origin, max_wait).await,
-            slot => slot,
-        };
-        let Some(slot) = slot else { return false };
-        *self.held.lock() = HeldSlot { slot, is_provisional: false };
-        true
+        is_some
     }
 
     /// When the connection becomes evictable, and when it times out.
     fn limits(&self) -> (Option<Instant>, Option<Instant>) {
-        let options = &self.context.options;
-        let (phase, since) = self.tracker.now();
-        let awaits_stranger = self.tracker.awaits_stranger();
+        let (options, state) = (&self.context.options, self.tracker.state());
+        let ((phase, since), awaits_stranger) = (state.current, state.awaits_stranger());
         let max = match phase {
             Phase::Idle => options.http_idle_timeout,
             Phase::ReadingHead => options.connect_timeout,
             Phase::Handling => return (awaits_stranger.then(|| since + STRANGER_TIMEOUT), None),
-            Phase::Responding if self.tracker.is_transfer() => TRANSFER_TIMEOUT,
+            Phase::Responding if state.is_transfer => TRANSFER_TIMEOUT,
             Phase::Responding | Phase::Draining => options.write_timeout,
         };
         let evictable_at = match phase {
@@ -236,24 +271,20 @@ pub(crate) fn overloaded(message: &str) -> ApiError {
 }
 
 /// Enforces a connection's timeouts.
-pub(super) struct TimeoutWatcher {
-    http_client: Arc<HttpClient>,
+struct TimeoutWatcher<'a> {
+    http_client: &'a HttpClient,
     timer: Pin<Box<Sleep>>,
     /// Ready when another client needs the slot. Set only while the connection is evictable.
     requested: Option<Pin<Box<OwnedNotified>>>,
 }
 
-impl TimeoutWatcher {
-    pub(super) fn for_client(client: Arc<HttpClient>) -> Self {
-        Self { http_client: client, timer: Box::pin(sleep_until(Instant::now())), requested: None }
-    }
-
+impl TimeoutWatcher<'_> {
     /// Ready when the connection must close. Poll it after anything that may change the phase.
-    pub(super) fn poll_end(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
-        let HttpClient { task, is_evicted, tracker, context, .. } = &*self.http_client;
+    fn poll_end(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
+        let HttpClient { task, is_evicted, tracker, context, .. } = self.http_client;
         task.register(cx.waker());
         if is_evicted.load(Ordering::Acquire)
-            || tracker.now().0 == Phase::Draining && context.is_stopping()
+            || tracker.phase() == Phase::Draining && context.is_stopping()
         {
             return Poll::Ready(());
         }
@@ -261,7 +292,7 @@ impl TimeoutWatcher {
             let (evictable_at, end) = self.http_client.limits();
             let now = Instant::now();
             if end.is_some_and(|end| end <= now) {
-                if self.http_client.tracker.now().0 == Phase::Responding {
+                if self.http_client.tracker.phase() == Phase::Responding {
                     self.http_client.context.metrics.slow_clients.inc();
                 }
                 return Poll::Ready(());
@@ -300,12 +331,13 @@ impl TimeoutWatcher {
     fn poll_requested(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
         loop {
             let held = self.http_client.held.lock();
-            let requested = self.requested.get_or_insert_with(|| Box::pin(held.slot.requested()));
+            let Some(slot) = &held.slot else { return Poll::Pending };
+            let requested = self.requested.get_or_insert_with(|| Box::pin(slot.requested()));
             if requested.as_mut().poll(cx).is_pending() {
                 return Poll::Pending;
             }
             self.requested = None;
-            if held.slot.is_exhausted() {
+            if slot.is_exhausted() {
                 return Poll::Ready(());
             }
         }

@@ -16,9 +16,7 @@ use flate2::write::GzEncoder;
 use roost_protocol::ErrorCode;
 
 use super::ApiError;
-
-/// A shorter body takes about one packet anyway.
-const MIN_BYTES: u64 = 2_048;
+use crate::limits::MIN_COMPRESSED_BYTES;
 
 /// Whether a request lists gzip with a weight above zero.
 pub(crate) fn accepts_gzip(headers: &HeaderMap) -> bool {
@@ -41,7 +39,8 @@ pub(super) async fn compress(request: Request, next: Next) -> Result<Response, A
     let is_accepted = accepts_gzip(request.headers());
     let mut response = next.run(request).await;
     response.headers_mut().append(VARY, HeaderValue::from_static("accept-encoding"));
-    if !is_accepted || response.body().size_hint().exact().is_none_or(|bytes| bytes < MIN_BYTES) {
+    let length = response.body().size_hint().exact();
+    if !is_accepted || length.is_none_or(|bytes| bytes < MIN_COMPRESSED_BYTES as u64) {
         return Ok(response);
     }
     let (mut head, body) = response.into_parts();

@@ -7,6 +7,7 @@
 
 mod error;
 mod server;
+mod http2;
 pub(crate) mod stand_in;
 pub(crate) mod client_address;
 mod client_connection;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use hyper::body::{Body, Frame, Incoming, SizeHint};
+use hyper::body::{Body, Frame, SizeHint};
 use parking_lot::Mutex;
 use roost_service::limits::MIN_TRANSFER_BYTES;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -35,32 +35,57 @@ pub(super) enum Phase {
     Draining,
 }
 
-/// The phase and its start time. Clones share them.
+/// Clones share its state.
 #[derive(Debug, Clone)]
 pub(super) struct PhaseTracker(Arc<Mutex<State>>);
 
-#[derive(Debug)]
-struct State {
-    current: (Phase, Instant),
+/// What a [`PhaseTracker`] knows.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct State {
+    /// The phase and its start time.
+    pub(super) current: (Phase, Instant),
     has_body: bool,
     /// Whether the handler waits for more of the body.
     awaits_body: bool,
     is_authenticated: bool,
-    is_transfer: bool,
+    /// Whether the response is a file, which may progress more slowly.
+    pub(super) is_transfer: bool,
+    /// Bytes written or discarded since the timeout was last restarted.
+    moved: usize,
+}
+
+impl State {
+    /// Whether the client has shown a right to this request.
+    pub(super) fn is_entitled(self) -> bool {
+        self.is_authenticated || self.is_transfer
+    }
+
+    /// Whether the connection waits for a client that is not entitled.
+    pub(super) fn awaits_stranger(self) -> bool {
+        match self.current.0 {
+            Phase::Idle => false,
+            Phase::ReadingHead => true,
+            Phase::Handling => self.awaits_body && !self.is_entitled(),
+            Phase::Responding | Phase::Draining => !self.is_entitled(),
+        }
+    }
 }
 
 impl PhaseTracker {
     /// The initial state. Proxies and browsers connect before they have a request.
     pub(super) fn begin() -> Self {
         let current = (Phase::Idle, Instant::now());
-        let (has_body, awaits_body, is_authenticated, is_transfer) = Default::default();
-        let state = State { current, has_body, awaits_body, is_authenticated, is_transfer };
+        let (has_body, awaits_body, is_authenticated, is_transfer, moved) = Default::default();
+        let state = State { current, has_body, awaits_body, is_authenticated, is_transfer, moved };
         Self(Arc::new(Mutex::new(state)))
     }
 
-    /// The phase and its start time.
-    pub(super) fn now(&self) -> (Phase, Instant) {
-        self.0.lock().current
+    pub(super) fn state(&self) -> State {
+        *self.0.lock()
+    }
+
+    pub(super) fn phase(&self) -> Phase {
+        self.state().current.0
     }
 
     pub(super) fn enter(&self, phase: Phase) {
@@ -68,7 +93,7 @@ impl PhaseTracker {
     }
 
     /// Begins to handle a request, whose body may be left unread.
-    pub(super) fn handle(&self, body: Incoming) -> TrackedBody {
+    pub(super) fn handle<B: Body>(&self, body: B) -> TrackedBody<B> {
         let mut state = self.0.lock();
         state.current = (Phase::Handling, Instant::now());
         state.has_body = !body.is_end_stream();
@@ -81,24 +106,30 @@ impl PhaseTracker {
         self.0.lock().is_authenticated = true;
     }
 
-    /// Whether the connection waits for a client that has not shown a right to this request.
-    pub(super) fn awaits_stranger(&self) -> bool {
-        let state = self.0.lock();
-        match state.current.0 {
-            Phase::Idle => false,
-            Phase::ReadingHead => true,
-            Phase::Handling => state.awaits_body && !state.is_authenticated,
-            Phase::Responding | Phase::Draining => !state.is_authenticated && !state.is_transfer,
-        }
-    }
-
-    /// Sets whether the next response is a file, which may progress more slowly.
     pub(super) fn set_transfer(&self, is_transfer: bool) {
         self.0.lock().is_transfer = is_transfer;
     }
 
-    pub(super) fn is_transfer(&self) -> bool {
-        self.0.lock().is_transfer
+    /// Sets the phase of an HTTP/2 connection from its streams. Unless one is entitled, it counts as awaiting a stranger.
+    pub(super) fn follow_streams(&self, has_any: bool, is_any_entitled: bool) {
+        match has_any {
+            true => self.transition(Phase::Idle, Phase::Handling),
+            false => self.transition(Phase::Handling, Phase::Idle),
+        }
+        let mut state = self.0.lock();
+        (state.awaits_body, state.is_authenticated) = (has_any, is_any_entitled);
+    }
+
+    /// Counts the progress of a phase, which restarts its timeout.
+    pub(super) fn advance(&self, phase: Phase, bytes: usize) -> usize {
+        let mut state = self.0.lock();
+        state.moved += bytes;
+        if state.moved >= if state.is_transfer { MIN_TRANSFER_BYTES } else { PART_BYTES } {
+            state.moved = 0;
+            drop(state);
+            self.transition(phase, phase);
+        }
+        bytes
     }
 
     fn transition(&self, from: Phase, to: Phase) {
@@ -110,19 +141,19 @@ impl PhaseTracker {
 }
 
 /// A request body that tells its connection's [`PhaseTracker`] when it is waited for.
-pub(super) struct TrackedBody {
-    body: Incoming,
+pub(super) struct TrackedBody<B> {
+    body: B,
     tracker: PhaseTracker,
 }
 
-impl Body for TrackedBody {
+impl<B: Body<Data = Bytes> + Unpin> Body for TrackedBody<B> {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = B::Error;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
         let frame = Pin::new(&mut self.body).poll_frame(cx);
         self.tracker.0.lock().awaits_body = frame.is_pending();
         frame
@@ -141,23 +172,11 @@ impl Body for TrackedBody {
 pub(crate) struct TrackedStream {
     stream: MaybeTlsStream,
     tracker: PhaseTracker,
-    /// Bytes written or discarded since the timeout was last restarted.
-    moved: usize,
 }
 
 impl TrackedStream {
     pub(super) fn new(stream: MaybeTlsStream, tracker: PhaseTracker) -> Self {
-        Self { stream, tracker, moved: 0 }
-    }
-
-    /// Counts the progress of a phase, which restarts its timeout.
-    fn advance(&mut self, phase: Phase, bytes: usize) -> usize {
-        self.moved += bytes;
-        if self.moved >= if self.tracker.is_transfer() { MIN_TRANSFER_BYTES } else { PART_BYTES } {
-            self.moved = 0;
-            self.tracker.transition(phase, phase);
-        }
-        bytes
+        Self { stream, tracker }
     }
 
     /// The stream, when HTTP is done with it.
@@ -188,7 +207,7 @@ impl AsyncWrite for TrackedStream {
         self.tracker.transition(Phase::Idle, Phase::Responding);
         Pin::new(&mut self.stream)
             .poll_write(cx, bytes)
-            .map_ok(|bytes| self.advance(Phase::Responding, bytes))
+            .map_ok(|bytes| self.tracker.advance(Phase::Responding, bytes))
     }
 
     fn poll_write_vectored(
@@ -199,7 +218,7 @@ impl AsyncWrite for TrackedStream {
         self.tracker.transition(Phase::Idle, Phase::Responding);
         Pin::new(&mut self.stream)
             .poll_write_vectored(cx, slices)
-            .map_ok(|bytes| self.advance(Phase::Responding, bytes))
+            .map_ok(|bytes| self.tracker.advance(Phase::Responding, bytes))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -214,7 +233,7 @@ impl AsyncWrite for TrackedStream {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.tracker.now().0 != Phase::Draining {
+        if self.tracker.phase() != Phase::Draining {
             ready!(Pin::new(&mut self.stream).poll_shutdown(cx))?;
             if !self.tracker.0.lock().has_body {
                 return Poll::Ready(Ok(()));
@@ -225,7 +244,7 @@ impl AsyncWrite for TrackedStream {
         loop {
             let mut discarded = ReadBuf::new(&mut scratch);
             ready!(Pin::new(&mut self.stream).poll_read(cx, &mut discarded))?;
-            if self.advance(Phase::Draining, discarded.filled().len()) == 0 {
+            if self.tracker.advance(Phase::Draining, discarded.filled().len()) == 0 {
                 return Poll::Ready(Ok(()));
             }
         }

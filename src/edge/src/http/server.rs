@@ -1,10 +1,9 @@
-//! The TCP listener: HTTP/1.1, with connection limits and a timeout for each phase.
+//! The TCP listener: HTTP/1.1, and [HTTP/2](http2) in TLS, with connection limits and a timeout for each phase.
 
 use std::future::{Future as _, poll_fn};
 use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use axum::Router;
@@ -19,8 +18,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 use tracing::Instrument as _;
 
-use super::client_connection::{ClientInfo, HttpClient, TimeoutWatcher};
-use super::phase::{PhaseTracker, TrackedStream};
+use super::client_connection::{ClientInfo, HttpClient};
+use super::http2;
+use super::phase::TrackedStream;
 use crate::Context;
 use crate::limits::{MAX_HEAD_BYTES, MAX_HEADERS};
 use crate::listeners::client_span;
@@ -53,12 +53,10 @@ pub(crate) async fn serve(
                     context.metrics.refused.inc();
                     continue;
                 };
-                let tracker = PhaseTracker::begin();
                 let tls_flag = TlsFlag::default();
                 let allows_plaintext = context.options.plain_http == PlainHttp::Anywhere
                     || is_local_client(&stream, address.ip());
                 let wire = MaybeTlsStream::new(with_nodelay(stream), tls.clone(), tls_flag.clone());
-                let stream = TrackedStream::new(wire, tracker.clone());
                 let context = Arc::clone(&context);
                 let client_info = ClientInfo {
                     address: address.ip().to_canonical(),
@@ -66,8 +64,8 @@ pub(crate) async fn serve(
                     tls_flag,
                     allows_plaintext,
                 };
-                let client = HttpClient::new(context, routes.clone(), client_info, slot, tracker);
-                tokio::spawn(connection(Arc::new(client), stream).instrument(client_span()));
+                let client = HttpClient::new(context, routes.clone(), client_info, Some(slot));
+                tokio::spawn(connection(client, wire).instrument(client_span()));
             }
             Err(why) => {
                 // Log only the first of consecutive failures.
@@ -92,26 +90,41 @@ fn with_nodelay(stream: TcpStream) -> TcpStream {
     stream
 }
 
-async fn connection(client: Arc<HttpClient>, stream: TrackedStream) {
-    let mut watch = TimeoutWatcher::for_client(Arc::clone(&client));
-    let context = Arc::clone(client.context());
-    let service = service_fn(move |request| Arc::clone(&client).answer(request));
+async fn connection(client: Arc<HttpClient>, mut stream: MaybeTlsStream) {
+    let negotiated = client.watch(async {
+        tokio::select! {
+            biased;
+            is_http2 = stream.negotiate() => is_http2.ok(),
+            () = client.context().stopping() => None,
+        }
+    });
+    match negotiated.await.flatten() {
+        Some(true) => Box::pin(http2::serve(client, stream)).await,
+        Some(false) => serve_http1(client, stream).await,
+        None => {}
+    }
+}
+
+async fn serve_http1(client: Arc<HttpClient>, stream: MaybeTlsStream) {
+    let stream = TrackedStream::new(stream, client.tracker().clone());
+    let answering = Arc::clone(&client);
+    let service = service_fn(move |request| Arc::clone(&answering).answer(request));
     let serving = http1::Builder::new()
-        // `TimeoutWatcher` enforces this, separately from the idle timeout.
+        // `HttpClient::watch` enforces this, separately from the idle timeout.
         .header_read_timeout(None)
         .max_buf_size(MAX_HEAD_BYTES)
         .max_headers(MAX_HEADERS)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
-    let (mut serving, mut stopping) = (pin!(serving), pin!(context.stopping()));
+    let (mut serving, mut stopping) = (pin!(serving), pin!(client.context().stopping()));
     let mut stopped = false;
-    poll_fn(|cx| {
+    let served = poll_fn(|cx| {
         if !stopped && stopping.as_mut().poll(cx).is_ready() {
             stopped = true;
             serving.as_mut().graceful_shutdown();
         }
-        // Connection errors are the client's concern.
-        if serving.as_mut().poll(cx).is_ready() { Poll::Ready(()) } else { watch.poll_end(cx) }
-    })
-    .await;
+        serving.as_mut().poll(cx)
+    });
+    // Connection errors are the client's concern.
+    let _ = client.watch(served).await;
 }

@@ -11,6 +11,8 @@ pub(crate) mod wire;
 
 pub(crate) mod ws;
 
+mod deflate;
+
 pub(crate) mod quic;
 
 pub(crate) mod local;

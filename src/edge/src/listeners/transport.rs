@@ -93,6 +93,11 @@ pub(crate) trait Link: Send + 'static {
         0
     }
 
+    /// A frame in compressed form, if the client has asked for that and it is shorter.
+    fn compress(&self, _frame: &[u8]) -> Option<Bytes> {
+        None
+    }
+
     /// Called once the client has authenticated.
     fn admitted(&mut self) {}
 
@@ -127,9 +132,8 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-    /// Adds a frame of the session.
-    pub(crate) fn push(&mut self, frame: Bytes) {
-        let len = frame.len();
+    /// Adds a frame of the session, which counts `len` bytes for it: its length before any compression.
+    pub(crate) fn push(&mut self, frame: Bytes, len: usize) {
         self.chunks.push_back(Chunk { rest: frame, frame: Some(len) });
     }
 
@@ -203,7 +207,7 @@ mod tests {
     fn outbox(frames: &[&'static str]) -> Outbox {
         let mut outbox = Outbox::default();
         for frame in frames {
-            outbox.push(Bytes::from_static(frame.as_bytes()));
+            outbox.push(Bytes::from_static(frame.as_bytes()), frame.len());
         }
         outbox
     }

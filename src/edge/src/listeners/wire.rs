@@ -1,12 +1,13 @@
 //! A TCP stream that detects TLS from its first byte.
 
-use std::future::Future as _;
+use std::future::{Future as _, poll_fn};
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
+use roost_service::tls::HTTP_2;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
@@ -64,6 +65,12 @@ impl MaybeTlsStream {
             }
             State::New(..) | State::Handshaking(_) | State::Failed => {}
         }
+    }
+
+    /// Waits for the first byte and any TLS handshake. Returns whether that has chosen HTTP/2.
+    pub(crate) async fn negotiate(&mut self) -> io::Result<bool> {
+        poll_fn(|cx| self.poll_detect(cx)).await?;
+        Ok(matches!(&self.state, State::Tls(it) if it.get_ref().1.alpn_protocol() == Some(HTTP_2)))
     }
 
     /// Detects the protocol.

@@ -1,6 +1,6 @@
 //! The WebSocket transport: `GET /v1/ws` on the client port.
 //!
-//! The upgrade is refused for foreign origins, and if no offered subprotocol is supported. Compression is never offered.
+//! The upgrade is refused for foreign origins, and if no offered subprotocol is supported.
 //! A message's length is checked before allocation.
 
 use std::cell::RefCell;
@@ -13,7 +13,8 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{
-    CONNECTION, ORIGIN, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
+    CONNECTION, ORIGIN, SEC_WEBSOCKET_EXTENSIONS, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION,
+    UPGRADE,
 };
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -29,9 +30,9 @@ use tokio::io::{AsyncRead as _, AsyncReadExt as _, AsyncWrite as _, AsyncWriteEx
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
 
-use super::origin;
 use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, PartialFrame};
 use super::wire::MaybeTlsStream;
+use super::{deflate, origin};
 use crate::Context;
 use crate::bounds::slot_pool::{Origin, Slot};
 use crate::http::route::{Route, get, group};
@@ -90,7 +91,10 @@ fn begin_session(context: Arc<Context>, mut request: Request) -> Response {
         let name = HeaderValue::from_static(name);
         response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, name);
     }
-    tokio::spawn(connection(context, on_upgrade(&mut request), encoding, slots));
+    let extension = deflate::negotiate(request.headers());
+    let format = Format { encoding, is_compressing: extension.is_some() };
+    response.headers_mut().extend(extension.map(|it| (SEC_WEBSOCKET_EXTENSIONS, it)));
+    tokio::spawn(connection(context, on_upgrade(&mut request), format, slots));
     response
 }
 
@@ -160,15 +164,15 @@ fn no_handshake() -> Response {
 async fn connection(
     context: Arc<Context>,
     upgraded: OnUpgrade,
-    encoding: Encoding,
+    format: Format,
     slots: (Slot, Slot),
 ) {
     let Some((mut stream, read)) = into_stream(&context, upgraded).await else { return };
     stream.limit_unsent(BURST_BYTES);
-    let link = WebSocket::new(stream, encoding, &read, context.options.idle_timeout);
+    let link = WebSocket::new(stream, format, &read, context.options.idle_timeout);
     drop(read);
     let _open = context.metrics.connection("websocket");
-    driver::serve(context, link, Framing::WebSocket(encoding), None).await;
+    driver::serve(context, link, Framing::WebSocket(format.encoding), None).await;
     drop(slots);
 }
 
@@ -191,10 +195,17 @@ fn choose_subprotocol(headers: &HeaderMap) -> Option<(Encoding, Option<&'static 
     })
 }
 
+/// What a handshake has agreed on.
+#[derive(Clone, Copy)]
+struct Format {
+    encoding: Encoding,
+    is_compressing: bool,
+}
+
 /// One connection after its handshake.
 pub(crate) struct WebSocket {
     stream: MaybeTlsStream,
-    encoding: Encoding,
+    format: Format,
     decoder: WebSocketDecoder,
     /// An incomplete frame.
     buffer: BytesMut,
@@ -210,18 +221,13 @@ pub(crate) struct WebSocket {
 }
 
 impl WebSocket {
-    fn new(
-        stream: MaybeTlsStream,
-        encoding: Encoding,
-        read: &[u8],
-        read_timeout: Duration,
-    ) -> Self {
+    fn new(stream: MaybeTlsStream, format: Format, read: &[u8], read_timeout: Duration) -> Self {
         let (decoder, buffer) = (WebSocketDecoder::default(), BytesMut::from(read));
         let partial_frame = PartialFrame::default();
         let (pong, ping, close_frame) = Default::default();
         Self {
             stream,
-            encoding,
+            format,
             decoder,
             buffer,
             pong,
@@ -251,14 +257,20 @@ impl WebSocket {
     }
 
     fn inbound(&mut self, incoming: Incoming) -> Inbound {
-        if matches!(incoming, Incoming::Text(_) | Incoming::Binary(_)) {
+        if matches!(incoming, Incoming::Text(_) | Incoming::Binary(_) | Incoming::Compressed { .. })
+        {
             self.partial_frame.done();
         }
-        match (incoming, self.encoding) {
+        match (incoming, self.format.encoding) {
             // The JSON decoder validates UTF-8.
             (Incoming::Text(bytes), Encoding::Json)
             | (Incoming::Binary(bytes), Encoding::MessagePack) => Inbound::Frame(bytes),
-            (Incoming::Text(_) | Incoming::Binary(_), _) => {
+            (Incoming::Compressed { is_text, blocks }, encoding)
+                if self.format.is_compressing && is_text == (encoding == Encoding::Json) =>
+            {
+                deflate::inflate(&blocks).map_or_else(Inbound::Unreadable, Inbound::Frame)
+            }
+            (Incoming::Text(_) | Incoming::Binary(_) | Incoming::Compressed { .. }, _) => {
                 Inbound::Unreadable(CloseCode::BadFrame)
             }
             (Incoming::Ping(bytes), _) => {
@@ -338,6 +350,10 @@ impl Link for WebSocket {
         self.buffer.capacity() + self.decoder.buffered_bytes()
     }
 
+    fn compress(&self, frame: &[u8]) -> Option<Bytes> {
+        self.format.is_compressing.then(|| deflate::compress(frame))?
+    }
+
     fn probe(&mut self) {
         self.ping = true;
     }
@@ -390,7 +406,7 @@ mod tests {
         let (stream, _) = listener.accept().await.unwrap();
         let mut socket = WebSocket::new(
             MaybeTlsStream::plain(stream),
-            Encoding::Json,
+            Format { encoding: Encoding::Json, is_compressing: false },
             b"",
             Duration::from_secs(1),
         );

@@ -33,7 +33,7 @@ use tokio::time::{Instant, timeout};
 
 use self::memory::Claims;
 use super::early::EarlyFrames;
-use super::event::{Action, Event, Job};
+use super::event::{Action, Event, Job, Packing};
 use super::machine::{Held, Session};
 use super::sources::{Running, Source};
 use super::timer::{Deadlines, Timer};
@@ -376,8 +376,11 @@ impl<L: Link> Driver<L> {
     fn execute(&mut self, action: Action) -> ControlFlow<CloseReason, Option<Event>> {
         self.spans.begin(&self.context, &action, self.now);
         match action {
-            Action::Send(frame) => {
-                self.outbox.push(frame);
+            Action::Send(frame, packing) => {
+                let len = frame.len();
+                let compressed =
+                    (packing == Packing::Compressible).then(|| self.link.compress(&frame));
+                self.outbox.push(compressed.flatten().unwrap_or(frame), len);
                 // A proxy may buffer minutes of a slow link. Pings between the frames show that the client still reads.
                 if L::NEEDS_KEEP_ALIVE && self.session.is_saturated() {
                     self.link.probe();
@@ -397,7 +400,7 @@ impl<L: Link> Driver<L> {
                 }
                 return ControlFlow::Continue(self.await_outcome(job, started));
             }
-            Action::Hurry => self.context.hurry(self.device()),
+            Action::Hurry => self.context.hurry(),
             Action::Acknowledge { ids, seq, wait } => {
                 let started =
                     self.context.start_acknowledgement(self.device(), seq, wait, self.now);

@@ -151,7 +151,7 @@ pub(crate) enum Action {
     /// Take out what is in the mailbox; [`Event::Pushes`] follows.
     TakeMail,
     /// Send a frame; [`Event::Written`] follows.
-    Send(Bytes),
+    Send(Bytes, Packing),
     /// Count a response in the metrics.
     Count {
         /// The operation, if it has one.
@@ -167,4 +167,12 @@ pub(crate) enum Action {
         /// The human-readable reason.
         message: &'static str,
     },
+}
+
+/// Whether a transport may compress a frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Packing {
+    /// It may hold a secret, which its compressed length could reveal, or is not worth the time.
+    Plain,
+    Compressible,
 }

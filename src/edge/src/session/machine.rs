@@ -34,7 +34,7 @@ use roost_service::requests::write::response;
 use roost_storage::command::Attempt;
 
 use super::acks::Acks;
-use super::event::{Action, Event, Job};
+use super::event::{Action, Event, Job, Packing};
 use super::window::PushWindow;
 
 pub(crate) use hold::Held;
@@ -107,8 +107,6 @@ struct Open {
     /// How long the acknowledgement in flight may still wait, and when the latest one arrived.
     ack_wait: Wait,
     acked_at_ms: u64,
-    /// Whether a read mark in flight may be waiting for up to a second.
-    has_lazy_read: bool,
     hold: Hold,
     /// Reads that wait for their turn.
     reads: VecDeque<WaitingRead>,
@@ -252,7 +250,7 @@ impl Session {
             }
             Event::Pushes(pushes) => {
                 for push in pushes {
-                    self.send_bytes(self.framing.write_push(&push), out);
+                    self.send(&push, out);
                 }
             }
             Event::Written { frames, bytes } => {
@@ -363,7 +361,6 @@ impl Session {
             acks: Acks::default(),
             ack_wait: Wait::None,
             acked_at_ms: 0,
-            has_lazy_read: false,
             hold: Hold::default(),
             reads: VecDeque::new(),
             reading: 0,
@@ -414,7 +411,6 @@ impl Session {
             }
             request if kind.is_write() => {
                 self.in_flight += 1;
-                open.has_lazy_read |= matches!(&request, Request::Read(read) if read.lazy);
                 open.hold.commands += 1;
                 out.push(Action::Submit { id, request, attempt: Attempt(self.attempt) });
             }
@@ -454,7 +450,6 @@ impl Session {
     ) {
         if let Phase::Open(open) = &mut self.phase {
             open.hold.commands -= 1;
-            open.has_lazy_read &= open.hold.commands > 0;
             open.hold.echo |= self.busy && operation == RequestKind::Send && result.is_ok();
         }
         self.finish(id, operation, result, out);
@@ -485,17 +480,19 @@ impl Session {
         }
         let bytes = self.framing.write_frame(&Frame::Outcome(id, result));
         out.push(Action::Count { operation, error });
-        self.send_bytes(bytes, out);
+        // No query returns a token, a key or a signed URL.
+        let is_query = operation.is_some_and(|it| it.effect() == Effect::Query);
+        self.send_bytes(bytes, if is_query { Packing::Compressible } else { Packing::Plain }, out);
     }
 
     fn send(&mut self, push: &Push, out: &mut Vec<Action>) {
-        self.send_bytes(self.framing.write_push(push), out);
+        self.send_bytes(self.framing.write_push(push), Packing::Plain, out);
     }
 
-    fn send_bytes(&mut self, bytes: Bytes, out: &mut Vec<Action>) {
+    fn send_bytes(&mut self, bytes: Bytes, packing: Packing, out: &mut Vec<Action>) {
         self.queued_frames += 1;
         self.queued_bytes += bytes.len();
-        out.push(Action::Send(bytes));
+        out.push(Action::Send(bytes, packing));
     }
 
     fn close(&mut self, code: CloseCode, out: &mut Vec<Action>) {

@@ -114,7 +114,7 @@ fn admitted(window: u64, cursor: u64, tail: u64) -> Event {
 fn format_action(action: &Action) -> Option<String> {
     Some(match action {
         Action::Count { .. } | Action::CountPushed(_) => return None,
-        Action::Send(frame) => format_frame(frame),
+        Action::Send(frame, _) => format_frame(frame),
         Action::Admit { id, .. } => format!("admit {id}"),
         Action::Submit { id, request, attempt } => {
             format!("submit {id}: {}", format_write(request, *attempt))
@@ -449,7 +449,7 @@ fn ping_tells_the_time() {
 fn a_stopping_node_answers_pending_requests_and_reads_no_more() {
     let mut s = Script::connected(10, 0, 0);
     s.client(&send(2, "a"));
-    assert!(s.step(Event::ShuttingDown).is_empty());
+    assert_eq!(s.step(Event::ShuttingDown), ["hurry"]);
     assert!(!s.0.wants_input());
     let last = s.committed(2, RequestKind::Send, sent(1));
     assert_eq!(last[1..], ["< closing shutting_down", "close 4000 shutting_down"]);

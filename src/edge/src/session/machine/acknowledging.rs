@@ -54,15 +54,15 @@ impl Open {
         }
     }
 
-    /// Ends the wait of all that may be in the lane, for a connection that is about to close.
+    /// Ends the wait of acknowledgements and read marks, for a connection that is about to close.
     pub(super) fn hurry_for_close(&mut self, out: &mut Vec<Action>) {
-        if self.ack_wait != Wait::None || self.has_lazy_read {
+        if self.ack_wait != Wait::None || self.hold.commands > 0 {
             self.hurry(out);
         }
     }
 
     fn hurry(&mut self, out: &mut Vec<Action>) {
-        (self.ack_wait, self.has_lazy_read) = (Wait::None, false);
+        self.ack_wait = Wait::None;
         out.push(Action::Hurry);
     }
 }

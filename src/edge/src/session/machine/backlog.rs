@@ -13,12 +13,12 @@ use roost_service::queues::encoded::{EncodedPage, FRAME_BYTES, ITEM_BYTES};
 
 use super::{Phase, Session};
 use crate::listeners::transport::BURST_BYTES;
-use crate::session::event::Action;
+use crate::session::event::{Action, Packing};
 
 /// The frames of a page that the transport does not have yet.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
-    frames: VecDeque<Bytes>,
+    frames: VecDeque<(Bytes, Packing)>,
     bytes: usize,
 }
 
@@ -27,9 +27,9 @@ impl Backlog {
         self.frames.is_empty()
     }
 
-    fn pop(&mut self) -> Option<Bytes> {
+    fn pop(&mut self) -> Option<(Bytes, Packing)> {
         let frame = self.frames.pop_front()?;
-        self.bytes -= frame.len();
+        self.bytes -= frame.0.len();
         if self.frames.is_empty() {
             // An idle connection keeps no buffer.
             *self = Self::default();
@@ -89,8 +89,11 @@ impl Session {
             && !items.is_empty()
         {
             out.push(Action::CountPushed(items.len()));
+            // A busy node would compress the newest messages once for each of their readers.
+            let is_live = self.busy && items.last().is_some_and(|last| last.seq == tail);
+            let packing = if is_live { Packing::Plain } else { Packing::Compressible };
             self.numbers.show_items(&mut items, &mut tail);
-            self.push_items(build!(ItemsPush { items, tail, applied, mark }), out);
+            self.push_items(build!(ItemsPush { items, tail, applied, mark }), packing, out);
         }
     }
 
@@ -99,7 +102,11 @@ impl Session {
         let seqs = bounds.tail + 1 - count as u64..=bounds.tail;
         if self.advance((bounds.head, bounds.tail), seqs, applied, out) {
             out.push(Action::CountPushed(count));
-            self.send_bytes(frame, out);
+            self.send_bytes(
+                frame,
+                if self.busy { Packing::Plain } else { Packing::Compressible },
+                out,
+            );
         }
     }
 
@@ -123,9 +130,9 @@ impl Session {
     }
 
     /// Pushes a page. The backlog is empty, since no page is read before that.
-    fn push_items(&mut self, push: ItemsPush, out: &mut Vec<Action>) {
+    fn push_items(&mut self, push: ItemsPush, packing: Packing, out: &mut Vec<Action>) {
         if items_per_frame(&push.items) == push.items.len() {
-            return self.send(&Push::Items(push), out);
+            return self.send_bytes(self.framing.write_push(&Push::Items(push)), packing, out);
         }
         let Phase::Open(open) = &mut self.phase else { return };
         let ItemsPush { items, tail, applied, mark, .. } = push;
@@ -136,7 +143,7 @@ impl Session {
             let push = Push::Items(build!(ItemsPush { items, tail, applied, mark: mark.clone() }));
             let frame = self.framing.write_push(&push);
             open.backlog.bytes += frame.len();
-            open.backlog.frames.push_back(frame);
+            open.backlog.frames.push_back((frame, packing));
         }
     }
 
@@ -144,9 +151,9 @@ impl Session {
     pub(super) fn send_backlog(&mut self, out: &mut Vec<Action>) {
         while !self.is_saturated()
             && let Phase::Open(open) = &mut self.phase
-            && let Some(frame) = open.backlog.pop()
+            && let Some((frame, packing)) = open.backlog.pop()
         {
-            self.send_bytes(frame, out);
+            self.send_bytes(frame, packing, out);
         }
     }
 }
