@@ -65,9 +65,23 @@ def test_a_batch_takes_few_switches_of_threads_and_is_acknowledged(
         assert switches < ITEMS / 4
 
         def is_acknowledged() -> None:
-            assert node.asked[-1] == ("ack", {"seq": ITEMS - 1})
+            operation, fields = node.asked[-1]
+            assert (operation, fields.get("seq")) == ("ack", ITEMS - 1)
 
         await eventually(is_acknowledged)
+
+    with_batch(SqliteStore(tmp_path / "ann.db") if in_file else MemoryStore(), consume)
+
+
+@pytest.mark.parametrize("in_file", [False, True])
+def test_only_later_background_acknowledgements_of_a_durable_store_are_lazy(
+    in_file: bool, tmp_path: Path
+) -> None:
+    async def consume(client: Client, node: FakeNode) -> None:
+        await asyncio.to_thread(take, client, 1)
+        for times, lazy in enumerate([False, in_file], start=1):
+            await asyncio.to_thread(take, client, 1)
+            assert await node.wait_for_request("ack", times) == {"seq": times, "lazy": lazy}
 
     with_batch(SqliteStore(tmp_path / "ann.db") if in_file else MemoryStore(), consume)
 

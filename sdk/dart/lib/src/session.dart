@@ -55,7 +55,10 @@ final class Session {
     while (true) {
       final changed = _engine.nextChange;
       await _applyItems();
-      if (_ackCooldown.hasElapsed || _displayedSeq - _acknowledged >= _ackItems) _acknowledge().ignore();
+      if (_ackCooldown.hasElapsed || _displayedSeq - _acknowledged >= _ackItems) {
+        // A device that has acknowledged nothing counts as new when it comes back, so its first must not wait.
+        _acknowledge(isLazy: _acknowledged > 0).ignore();
+      }
       if (_isWindowFull && (_engine.isInBackground || !_engine.cache.isDurable || _engine.events.isBehind)) return;
       if (_engine.cache.isMemoryFull) throw memoryFullError;
       try {
@@ -74,7 +77,7 @@ final class Session {
     if (!_canAcknowledge) return;
     // Flush before acknowledging, since a fetched page may not be durable yet.
     await connection.scope.supervise(_engine.cache.write(() {}));
-    await _acknowledge().timeout(const Duration(seconds: 1), onTimeout: () {});
+    await _acknowledge(isLazy: false).timeout(const Duration(seconds: 1), onTimeout: () {});
   }
 
   Future<void> _applyItems() async {
@@ -99,14 +102,14 @@ final class Session {
     if (!_engine.isInBackground) _displayedSeq = _meta.replayAfter ?? committed;
   }
 
-  Future<void> _acknowledge() async {
+  Future<void> _acknowledge({required bool isLazy}) async {
     if (!_canAcknowledge) return;
     final seq = _acknowledged = _displayedSeq;
     _ackCooldown.start();
     try {
       // Yield, so that listeners get their events before the acknowledgement.
       await connection.scope.sleep(0);
-      await connection.request('ack', {'seq': seq});
+      await connection.request('ack', {'seq': seq, 'lazy': isLazy});
     } on RoostException {
       // This makes the loop retry the acknowledgement in a second.
       if (_acknowledged == seq) _acknowledged--;

@@ -211,17 +211,21 @@ class AsyncClient(Operations, AsyncFiles):
 
     async def _acknowledge(self) -> None:
         """Acknowledges consumed items a few times per second, and after each half window."""
+        # The first must not wait: until then, a new device may have no position anywhere.
+        lazy = False
         # Before Python 3.12, `wait_for` loses a cancellation that comes together with its result.
         while not self._closed:
             await self._inbox.moved.wait()
             with suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(self._inbox.hurry.wait(), ACK_DELAY_S)
             with suppress(Refused):
-                await self._acknowledge_now()
+                await self._acknowledge_now(lazy=lazy)
+                # Without a durable store, a wait would add to what a crash redelivers.
+                lazy = not self._async_store.in_memory
 
-    async def _acknowledge_now(self) -> None:
+    async def _acknowledge_now(self, *, lazy: bool = False) -> None:
         if (seq := self._inbox.to_acknowledge()) is not None:
-            await self._link.call("ack", {"seq": seq})
+            await self._link.call("ack", {"seq": seq, "lazy": lazy})
 
     def now_ms(self) -> int:
         """The cluster's time. Valid only after the first connection."""

@@ -14,6 +14,7 @@
     private var acknowledged = 0
     private var acknowledgeAtMs = Int.min
     private var isAcknowledging = false
+    private var isAcknowledgingLazily = false
     /// After skipping a backlog: the queue's tail at the time when the whole conversation list had been fetched.
     private var listedTail: Int?
     private var replayLimit = 16
@@ -87,12 +88,17 @@
         if !engine.access.isInBackground { engine.displayedSeq = store.after }
         let seq = acknowledgeable
         let isUrgent = seq - acknowledged >= 128 || engine.access.isInBackground
-        guard !isAcknowledging, seq > acknowledged, isUrgent || monotonicMs() >= acknowledgeAtMs else { return }
-        (isAcknowledging, acknowledgeAtMs) = (true, monotonicMs() + 1_000)
-        let request = connection.start("ack", ["seq": seq])
+        // A device that has acknowledged nothing counts as new when it comes back, so its first must not wait.
+        let isLazy = !isUrgent && acknowledged > 0
+        // An urgent one ends the wait of a lazy one, since closing waits for its response.
+        guard !isAcknowledging, !(isLazy && isAcknowledgingLazily), seq > acknowledged else { return }
+        guard isUrgent || monotonicMs() >= acknowledgeAtMs else { return }
+        if isLazy { isAcknowledgingLazily = true } else { isAcknowledging = true }
+        acknowledgeAtMs = monotonicMs() + 1_000
+        let request = connection.start("ack", ["seq": seq, "lazy": isLazy])
         Task {
-            if (try? await request.value()) != nil { acknowledged = seq } else { try? await sleep(ms: 1_000) }
-            isAcknowledging = false
+            if (try? await request.value()) != nil { acknowledged = max(acknowledged, seq) } else { try? await sleep(ms: 1_000) }
+            if isLazy { isAcknowledgingLazily = false } else { isAcknowledging = false }
             store.monitor.signal()
         }
     }

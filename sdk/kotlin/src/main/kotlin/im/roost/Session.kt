@@ -75,11 +75,13 @@ internal class Session(
     private fun acknowledge() {
         val seq = displayedSeq
         if (!canAcknowledge || (seq - acknowledged < ACK_ITEMS && !ackCooldown.hasElapsed)) return
+        // A device that has acknowledged nothing counts as new when it comes back, so its first must not wait.
+        val isLazy = acknowledged > 0
         acknowledged = seq
         ackCooldown.start()
         scope.launch {
             try {
-                connection.request("ack", json("seq" to seq))
+                connection.request("ack", json("seq" to seq, "lazy" to isLazy))
             } catch (_: RoostException) {
                 // This makes the loop retry the acknowledgement in a second.
                 if (acknowledged == seq) acknowledged--
