@@ -18,6 +18,7 @@ Future<void> main(List<String> args) async {
   await chat();
   await operations();
   await openedTwice();
+  await outboxWork();
   https.close(force: true);
 }
 
@@ -159,6 +160,35 @@ Future<void> openedTwice() async {
   roost = await open('next', store: store, offline: true);
   expectEqual((roost.storeLoss, roost.outbox.value.length), (null, 0));
   await roost.close();
+}
+
+/// A send rebuilds only its own entry of the views, however long the outbox is.
+Future<void> outboxWork() async {
+  const backlog = 900, measured = 40;
+  // An entry is built when it is accepted, committed, tried and answered.
+  const maxBuilt = 2 * measured * 4;
+  final online = Completer<String>();
+  final roost = await Roost.open(
+    nodes: nodes,
+    user: 'dov',
+    store: MemoryStore(),
+    httpClient: https,
+    token: () => online.future,
+  );
+  final history = roost.history(to: 'dee');
+  final deliveries = await Future.wait([for (var n = 0; n < backlog; n++) roost.send(to: 'dee', body: '$n')]);
+  final seen = Set<Outgoing>.identity()..addAll(roost.outbox.value);
+  roost.outbox.listen(seen.addAll);
+  for (var n = backlog; n < backlog + measured; n++) {
+    await roost.send(to: 'dee', body: '$n');
+  }
+  final accepted = history.timeline.value.pending;
+  online.complete(await token('dov', 600));
+  await deliveries[measured - 1].sent;
+  await roost.close();
+  if (seen.length - backlog > maxBuilt) throw StateError('the views built ${seen.length - backlog} entries');
+  // A published list stays as it was.
+  expectEqual(accepted.map((one) => one.body).join(' '), Iterable<int>.generate(backlog + measured).join(' '));
 }
 
 void expectEqual(Object? found, Object? expected) {

@@ -29,6 +29,7 @@ fun main(args: Array<String>) = runBlocking {
             blockedToken()
             corruptDuringSend()
         }
+        checkOutboxWork(nodes, https, backend)
     }
     https.connectionPool().evictAll()
 }

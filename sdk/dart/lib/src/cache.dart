@@ -12,6 +12,7 @@ import 'items.dart';
 import 'json.dart';
 import 'media_cache.dart';
 import 'model.dart';
+import 'outbox_entries.dart';
 import 'records.dart';
 import 'staged_files.dart';
 import 'store.dart';
@@ -42,7 +43,7 @@ final class Cache {
   final int maxBytes;
   final log = DebugLog();
   final conversations = <String, ConversationRecord>{};
-  final outbox = <String, OutboxEntry>{};
+  final outbox = OutboxEntries();
   final _changed = <String>{};
   final _durability = Durability();
   late final _due = DueRows(conversations, _needsWork);
@@ -339,8 +340,8 @@ final class Cache {
 
   void save(OutboxEntry entry) {
     _store.put(outboxSpace, entry.key, jsonEncode(entry));
-    if (outbox[entry.clientId] != entry) entry.transaction = _durability.staged;
-    outbox[entry.clientId] = entry;
+    if (outbox[entry.clientId] == entry) return outbox.update(entry);
+    outbox.add(entry..transaction = _durability.staged);
   }
 
   /// Removes an entry. Its files move to the media cache if it was stored as the message [sent].
@@ -480,8 +481,7 @@ final class Cache {
     _due.reset();
     totalBytes = 0;
     for (final (key, json) in entries.reversed) {
-      final entry = OutboxEntry(key, json);
-      outbox[entry.clientId] = entry;
+      outbox.add(OutboxEntry(key, json));
       _nextKey = max(_nextKey, key + 1);
     }
     for (final (key, json) in storedConversations) {

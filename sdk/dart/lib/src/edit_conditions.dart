@@ -28,9 +28,9 @@ final class EditConditions {
       if (message == null || lacksVersion || message.flag('streaming') || _streamingFlags.any(edit.flag)) return;
       edit['version'] = message.integer('version', 0);
     }
-    final previous = _cache.outbox.values
-        .takeWhile((other) => other != entry)
-        .where((other) => other.operation == 'edit' && other.error == null && _target(other) == _target(entry))
+    final previous = _cache.outbox
+        .changesOf(entry.conversation, edit['seq'])
+        .where((other) => other.operation == 'edit' && other.key < entry.key)
         .lastOrNull;
     if (previous?.fields['client_id'] ?? _stored[_target(entry)] case final id?) edit['follows'] ??= id;
   }

@@ -90,8 +90,7 @@ final class Engine {
               cache.due.any((conv) => conv.pendingReadSeq > 0)));
 
   /// Gives work in the background more time.
-  void noteProgress() =>
-      _stall.start(cache.outbox.values.any((entry) => entry.transfer != null) ? _uploadStallMs : _stallMs);
+  void noteProgress() => _stall.start(outbox.isUploading ? _uploadStallMs : _stallMs);
 
   /// Wakes the tasks that wait in [until], so that they check their conditions again.
   void signal() {

@@ -75,21 +75,18 @@ final class OpenHistory implements History {
       window.clear();
     }
     final (id, peer) = (conv?.id ?? _conversation, _to ?? conv?.peer);
-    late final sentIds = messages.reversed
+    final sentIds = messages.reversed
         .where((message) => message.sender == cache.user)
         .take(pageSize)
-        .map((message) => message.clientId)
-        .toSet();
-    final pending = views.outbox.value
-        .where((entry) => !window.hasNewer && (entry.to == null ? entry.conversation == id : entry.to == peer))
-        .where(
-          (entry) => (window.thread == null || entry.thread == window.thread) && !sentIds.contains(entry.clientId),
-        );
+        .map((message) => message.clientId);
+    final pending = window.hasNewer
+        ? const <Outgoing>[]
+        : views.outgoing.unsent(id, peer, thread: window.thread, except: sentIds);
     if (!isChanged && pending.isEmpty && timeline.value.pending.isEmpty) return;
     timeline.value = Timeline(
       id,
       messages,
-      List.unmodifiable(pending),
+      pending,
       hasOlder: window.hasOlder,
       hasNewer: window.hasNewer,
       reads: Map.unmodifiable(conv?.reads ?? {}),
@@ -113,10 +110,10 @@ final class OpenHistory implements History {
     _retention = (conv.ttlMs, conv.retainedUpTo);
     if (checkExpiry) window.messages.retainWhere((message) => views.isVisible(conv, message));
     window.fit();
+    final hasChanges = cache.outbox.hasChanges(conv.id);
     final seqs = {
-      ...views.changedIn(conv),
       for (final message in window.messages)
-        if (message.streaming) message.seq,
+        if (message.streaming || (hasChanges && cache.outbox.changesOf(conv.id, message.seq).isNotEmpty)) message.seq,
     };
     if (seqs.isEmpty) return window.messages;
     Message? withOverlays(Message message) {

@@ -8,9 +8,9 @@ import 'exception.dart';
 import 'fetcher.dart';
 import 'json.dart';
 import 'model.dart';
+import 'outbox_entries.dart';
 import 'records.dart';
 import 'session.dart';
-import 'staged_files.dart';
 import 'timing.dart';
 import 'transmission.dart';
 import 'value_stream.dart';
@@ -39,7 +39,11 @@ final class Outbox {
   /// Completes when earlier calls have queued their entries. This preserves call order while files are copied.
   var _enqueueLock = Future<void>.value();
 
-  Iterable<OutboxEntry> get _entries => _cache.outbox.values;
+  /// The entries whose uploads are running.
+  final uploading = <OutboxEntry>{};
+
+  OutboxEntries get _entries => _cache.outbox;
+  bool get isUploading => uploading.any((entry) => _entries[entry.clientId] == entry);
 
   Future<Delivery> send(Json fields, List<LocalFile> files) async {
     final (entry, result) = await _enqueue({'fields': fields}, files, null);
@@ -133,9 +137,10 @@ final class Outbox {
   }
 
   void reportFailures() {
-    for (final entry in _entries) {
+    for (final entry in _entries.unreported) {
       if (entry.error case final error?) _results.remove(entry.clientId)?.completeError(error);
     }
+    _entries.unreported.clear();
   }
 
   /// Removes confirmed sends that the conversation has moved past. A message's queue item normally removes its entry,
@@ -146,7 +151,7 @@ final class Outbox {
       return sent != null && (conv == null || (!conv.isStale && (conv.tail ?? 0) >= sent.seq));
     }
 
-    final confirmed = _entries.where(isConfirmed).toList();
+    final confirmed = _entries.answered.where(isConfirmed).toList();
     if (confirmed.isNotEmpty) await _cache.write(() => confirmed.forEach(_removeSent));
   }
 
@@ -169,14 +174,7 @@ final class Outbox {
     final inFlight = <OutboxEntry, Future<void>>{};
     try {
       while (true) {
-        final held = inFlight.keys.where(_waitsLong).map(_lane).toSet();
-        // A recall or a leave passes the entries that a limit holds for long.
-        Object laneOf(OutboxEntry entry) => (_lane(entry), entry.withdraws && held.contains(_lane(entry)));
-        final lanes = inFlight.keys.map(laneOf).toSet();
-        final next = _entries.where((entry) => entry.error == null && entry.sent == null && lanes.add(laneOf(entry)));
-        for (final entry in next.where((entry) => entry.isReady).toList()) {
-          if (inFlight.length >= batchSize) break;
-          if (entry.needsUpload && inFlight.keys.where((other) => other.needsUpload).length >= _maxUploads) continue;
+        for (final entry in _next(inFlight.keys)) {
           inFlight[entry] = connection.scope.supervise(Transmission(_engine, session, entry).run()).whenComplete(() {
             inFlight.remove(entry);
             _engine.signal();
@@ -186,10 +184,25 @@ final class Outbox {
       }
     } finally {
       await Future.wait(inFlight.values);
-      for (final entry in _entries) {
-        entry.sent = null;
+      for (final entry in _entries.answered.toList()) {
+        _entries.update(entry..sent = null);
       }
     }
+  }
+
+  /// The entries to transmit now, besides those [inFlight].
+  List<OutboxEntry> _next(Iterable<OutboxEntry> inFlight) {
+    final held = inFlight.where(_waitsLong).map(_lane).toSet();
+    // A recall or a leave passes the entries that a limit holds for long.
+    Object laneOf(OutboxEntry entry) => (_lane(entry), entry.withdraws && held.contains(_lane(entry)));
+    final lanes = inFlight.map(laneOf).toSet();
+    final next = <OutboxEntry>[];
+    var uploads = inFlight.where((entry) => entry.needsUpload).length;
+    for (final entry in _entries.heads.where((entry) => lanes.add(laneOf(entry)) && entry.isReady)) {
+      if (inFlight.length + next.length >= batchSize) break;
+      if (!entry.needsUpload || uploads++ < _maxUploads) next.add(entry);
+    }
+    return next;
   }
 
   Future<(OutboxEntry, Future<Json>)> _enqueue(Json json, List<LocalFile> files, Future<void>? earlier) =>
@@ -202,10 +215,8 @@ final class Outbox {
           // Make room by dropping a failed change, since the application may never discard those.
           final failed = _entries.length < _maxEntries
               ? null
-              : _entries.firstWhere(
-                  (entry) => !entry.isSend && entry.error != null,
-                  orElse: () => throw const RoostException('outbox_full', 'the outbox has $_maxEntries entries'),
-                );
+              : _entries.failedChanges.firstOrNull ??
+                    (throw const RoostException('outbox_full', 'the outbox has $_maxEntries entries'));
           if (failed != null) await discard(failed.clientId);
           if (files.isNotEmpty) {
             json['local_files'] = await _copy(files).onError<RoostException>(
@@ -219,12 +230,11 @@ final class Outbox {
         return _commit(_cache.newEntry(json)..earlier = earlier);
       });
 
-  Future<List<Json>> _copy(List<LocalFile> files) =>
-      _cache.stagedFiles.add(files, sizeOf(_entries.expand((entry) => entry.localFiles)));
+  Future<List<Json>> _copy(List<LocalFile> files) => _cache.stagedFiles.add(files, _entries.fileBytes);
 
   Future<(OutboxEntry, Future<Json>)> _commit(OutboxEntry entry) async {
     // If the message will be transmitted at once, record its first attempt now to save a second commit.
-    final isNext = _engine.connections.session != null && _entries.every((other) => other.sent != null);
+    final isNext = _engine.connections.session != null && _entries.answered.length == _entries.length;
     if (isNext && entry.isSend && !entry.needsUpload) entry.firstAttemptMs = _cache.now;
     final result = _result(entry);
     try {

@@ -51,13 +51,13 @@ final class Transmission {
     }
     if (ok == null) return;
     _engine.noteProgress();
-    _entry.limited = null;
+    _cache.outbox.update(_entry..limited = null);
     if (_entry.isSend) {
       final sent = Sent.fromJson(ok);
       if (!_cache.conversations.containsKey(sent.conversation)) {
         await _cache.write(() => _cache.markDirty(sent.conversation).peer = _entry.to);
       }
-      _entry.sent = sent;
+      _cache.outbox.update(_entry..sent = sent);
     } else {
       if (_entry.operation == 'edit') _engine.outbox.conditions.recordStored(_entry);
       // Keep the entry until its queue item is applied, so that views keep showing its effect. Remove it if the
@@ -136,6 +136,7 @@ final class Transmission {
   Future<List<String>> _upload() async {
     final scope = _entry.transfer = CancelScope(_engine.scope);
     _engine
+      ..outbox.uploading.add(_entry)
       ..noteProgress()
       ..until(() => !_engine.needsConnection || !_isQueued, scope).then((_) => scope.end('suspended')).ignore();
     final (progress, total) = (_engine.outbox.progress, sizeOf(_entry.localFiles));
@@ -159,6 +160,7 @@ final class Transmission {
       return [for (final record in _entry.localFiles) await upload(record)];
     } finally {
       _entry.transfer = null;
+      _engine.outbox.uploading.remove(_entry);
       scope.end(closedError);
       progress.value = {...progress.value}..remove(_entry.clientId);
     }

@@ -7,6 +7,7 @@ import 'history.dart';
 import 'items.dart';
 import 'json.dart';
 import 'model.dart';
+import 'outbox_views.dart';
 import 'records.dart';
 import 'value_stream.dart';
 import 'wire.dart';
@@ -22,22 +23,13 @@ final class Views {
   final pendingChanges = MutableValueStream<List<Outgoing>>(const []);
   final profiles = MutableValueStream<Map<String, Profile>>(const {});
   final histories = <OpenHistory>{};
+  late final outgoing = OutboxViews(_cache);
   var _lastExpiry = 0, _nextExpiry = infinity;
-
-  /// The pending edits, recalls, reactions and leaves, by conversation.
-  var _changes = <String, List<OutboxEntry>>{};
-
-  /// The unsent messages, by their `to` and `conversation`.
-  var _pending = <(String?, String?), List<Outgoing>>{};
 
   /// Updates the views of the conversations with the [changed] IDs, or of all if that is null.
   void publish(Set<String>? changed) {
-    final before = _changes.keys;
-    _changes = {};
-    for (final entry in _cache.outbox.values.where((entry) => !entry.isSend && entry.error == null)) {
-      (_changes[entry.conversation!] ??= []).add(entry);
-    }
-    if (changed != null) changed = {...changed, ...before, ..._changes.keys};
+    final amended = outgoing.update();
+    changed = changed?.union(amended);
     if (_cache.haveProfilesChanged) {
       _cache.haveProfilesChanged = false;
       profiles.value = {
@@ -46,16 +38,11 @@ final class Views {
       };
     }
     final hadPending = outbox.value.isNotEmpty;
-    for (final view in [outbox, pendingChanges]) {
-      final entries = _cache.outbox.values.where((entry) => entry.isSend == (view == outbox));
-      if (view.value.isNotEmpty || entries.isNotEmpty) view.value = List.unmodifiable(entries.map(_outgoing));
-    }
-    _pending = {};
-    for (final entry in outbox.value) {
-      (_pending[(entry.to, entry.conversation)] ??= []).add(entry);
+    for (final (view, entries) in [(outbox, outgoing.sends), (pendingChanges, outgoing.changes)]) {
+      if (view.value.isNotEmpty || entries.isNotEmpty) view.value = entries;
     }
     list.update(_cache.conversations, changed);
-    if (hadPending || _pending.isNotEmpty) list.updatePending((conv) => _pendingIn(conv).isNotEmpty);
+    if (hadPending || outbox.value.isNotEmpty) list.updatePending((conv) => _pendingIn(conv).isNotEmpty);
     for (final history in histories) {
       history.update(changed);
     }
@@ -80,13 +67,9 @@ final class Views {
     return isVisible;
   }
 
-  Iterable<int> changedIn(ConversationRecord conv) =>
-      (_changes[conv.id] ?? []).map((entry) => entry.fields['seq']).whereType();
-
   /// Applies the pending edits and reactions to a message. Returns null if a recall is pending.
   Json? withChanges(ConversationRecord conv, Json message) {
-    for (final OutboxEntry(:operation, :fields, :atMs) in _changes[conv.id] ?? const <OutboxEntry>[]) {
-      if (fields['seq'] != message['seq']) continue;
+    for (final OutboxEntry(:operation, :fields, :atMs) in _cache.outbox.changesOf(conv.id, message['seq'])) {
       if (operation == 'recall') return null;
       if (operation == 'react') {
         final (text, isOn) = (fields.string('reaction'), fields['on'] != false);
@@ -126,17 +109,15 @@ final class Views {
   ListRow _row(ConversationRecord conv, Conversation shown) => ListRow(
     shown,
     conv.draft,
-    List.unmodifiable(_pendingIn(conv)),
+    _pendingIn(conv),
     Map.unmodifiable({for (final user in conv.senders.keys) user: ?profiles.value[user]}),
   );
 
-  Iterable<Outgoing> _pendingIn(ConversationRecord conv) {
-    final entries = {...?_pending[(conv.peer, null)], ...?_pending[(null, conv.id)]};
-    return entries.length < 2 ? entries : outbox.value.where(entries.contains);
-  }
+  List<Outgoing> _pendingIn(ConversationRecord conv) => outgoing.unsent(conv.id, conv.peer);
 
   bool _isListed(ConversationRecord conv) =>
-      conv.summary?.hidden == false && !(_changes[conv.id]?.any((entry) => entry.operation == 'leave') ?? false);
+      conv.summary?.hidden == false &&
+      !_cache.outbox.changesOf(conv.id, null).any((entry) => entry.operation == 'leave');
 
   Json? _last(ConversationRecord conv) {
     final last = conv.summary?.last;
@@ -150,14 +131,4 @@ final class Views {
       return null;
     }
   }
-
-  Outgoing _outgoing(OutboxEntry entry) => Outgoing(
-    entry.isSend ? entry.fields : {...entry.fields, 'client_id': entry.clientId},
-    entry.atMs,
-    entry.error,
-    operation: entry.operation,
-    limited: entry.error == null ? entry.limited : null,
-    isDurable: _cache.isCommitted(entry),
-    localFiles: entry.localFiles.map(_cache.stagedFiles.describe).toList(),
-  );
 }

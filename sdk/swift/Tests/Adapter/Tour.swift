@@ -30,6 +30,7 @@ import RoostIM
         await sue.close()
         for await status in sam.status { try check(status == .closed) }
         try await cancellation()
+        try await outboxWork()
     }
 
     private func json() throws {
@@ -129,6 +130,40 @@ import RoostIM
             status = roost.status
         }
         while status != nil { try await Task.sleep(for: .milliseconds(50)) }
+    }
+
+    /// A send costs the same in a short and a long outbox.
+    private func outboxWork() async throws {
+        let (short, long) = try await (allocatedBytes(backlog: 40), allocatedBytes(backlog: 900))
+        FileHandle.standardError.write(Data("\(short) bytes allocated with a short outbox, and \(long) with a long one\n".utf8))
+        try check(long < short * 2)
+    }
+
+    /// What it takes to accept 40 messages behind a backlog, and then to send 40.
+    private func allocatedBytes(backlog: Int) async throws -> Int {
+        var options = Roost.Options()
+        options.socket = { PlainSocket($0) }
+        let (gate, token) = (AsyncStream.makeStream(of: Void.self), try fields["tokens"].require("sue", as: String.self))
+        let roost = try await Roost.open(nodes: fields.require("nodes"), user: "sue", store: nil, options: options) {
+            for await _ in gate.stream {}
+            return token
+        }
+        let chat = Chat.user("nobody-\(backlog)")
+        let (list, history) = try await (roost.list(), roost.history(chat))
+        var receipts: [Receipt] = []
+        for number in 0..<backlog { receipts.append(try await roost.send("\(number)", to: chat)) }
+        var accepted = Timeline()
+        let bytes = try await Allocations.bytes {
+            for number in backlog..<backlog + 40 { try await roost.send("\(number)", to: chat) }
+            accepted = history.timeline
+            gate.continuation.finish()
+            try await receipts[39].sent()
+        }
+        await list.close()
+        await roost.close()
+        // A published list stays as it was.
+        try check(accepted.pending.map(\.body) == (0..<backlog + 40).map { "\($0)" })
+        return bytes
     }
 
     private func open(_ user: String) async throws -> Roost {

@@ -25,9 +25,10 @@ public struct ListRow: Identifiable, Equatable, Sendable {
     public let conversation: Conversation
     public let draft: SavedDraft?
     /// Its waiting and failed messages, oldest first.
-    public let pending: [Outgoing]
+    public var pending: [Outgoing] { unsent.array }
     /// The profiles of its stored messages' senders.
     public let senders: [String: Profile]
+    let unsent: EntryList
 
     public var id: String { conversation.id }
 }

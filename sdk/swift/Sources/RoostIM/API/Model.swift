@@ -71,13 +71,14 @@ public struct Timeline: Equatable, Sendable {
     /// Oldest first.
     public internal(set) var messages: [Message] = []
     /// The unsent messages, to be shown after `messages`.
-    public internal(set) var pending: [Outgoing] = []
+    public var pending: [Outgoing] { unsent.array }
     /// The other members' read positions, in a conversation of up to 20.
     public internal(set) var reads: [String: Int] = [:]
     public internal(set) var hasOlder = false
     public internal(set) var hasNewer = false
     /// Whether messages still have to be fetched from a node.
     public internal(set) var isLoading = false
+    var unsent = EntryList()
 
     public init() {}
 }

@@ -127,7 +127,7 @@ extension Store {
     }
 
     private func startEmpty(in database: Database) throws {
-        let (unsaved, drafts) = (entries, conversations.compactMapValues(\.draft))
+        let (unsaved, drafts) = (entries.all.array, conversations.compactMapValues(\.draft))
         (opened, held, header) = (database, nil, emptyHeader)
         setContents(entries: [], conversations: [])
         try carryOver(unsaved, drafts.map { ($0.key, $0.value) })
@@ -140,10 +140,14 @@ extension Store {
             return
         }
         (header.device, header.logoutKey) = (stored.device, stored.logoutKey)
-        let (unsaved, drafts) = (entries.filter { !$0.isDurable }, unsavedDrafts.map { ($0, conversations[$0]?.draft) })
+        let (unsaved, drafts) = (entries[.uncommitted].array, unsavedDrafts.map { ($0, conversations[$0]?.draft) })
         let outbox = try database.read(Space.outbox).map { try Outgoing(key: $0.key, $0.value, folder: files.outbox) }
         // If the rest is corrupt, its replacement gets these.
-        entries = outbox + unsaved
+        entries.replaceAll(with: outbox)
+        for var entry in unsaved where self.entry(entry.id) == nil {
+            entry.key = entries.nextKey
+            entries[id: entry.id] = entry
+        }
         let list = try database.read(Space.conversations).map { try ConversationRecord(key: $0.key, $0.value) }
         guard outbox.count + list.count == stored.records else { throw RoostError(.storeCorrupt, "records are missing") }
         let isFirst = storedCommit == nil
@@ -157,7 +161,7 @@ extension Store {
     private func carryOver(_ unsaved: [Outgoing], _ drafts: [(String, SavedDraft?)]) throws {
         try transaction {
             for var entry in unsaved where self.entry(entry.id) == nil {
-                (entry.key, entry.isDurable) = (nextEntryKey, false)
+                (entry.key, entry.isDurable) = (entries.nextKey, false)
                 try save(entry)
             }
             for (id, draft) in drafts { setDraft(draft, in: id) }

@@ -14,7 +14,10 @@ struct Commit {
     var messages: [String: [MessageChange]] = [:]
     /// The outbox entries that succeeded, with their responses.
     var confirmed: [String: JSON] = [:]
-    var changesOutbox = false
+    /// By ID, the outbox entries that were added, changed or removed, as they were before.
+    var entries: [String: Outgoing?] = [:]
+    /// Whether a user's direct conversation may be another now.
+    var changesPeers = false
     /// By conversation, the ranges that may have had a sender's or a cached file's last message.
     var deleted: [String: [ClosedRange<Int>]] = [:]
     var releasedMedia: Set<String> = []
@@ -36,7 +39,7 @@ struct Commit {
     let log = DebugLog()
     let loss = Live<RoostError?>(nil)
     var header: Header
-    var entries: [Outgoing] = []
+    var entries = OutboxEntries()
     private(set) var conversations: [String: ConversationRecord] = [:]
     /// The profiles that the current connection has reported.
     var freshProfiles: [String: Profile] = [:]
@@ -78,7 +81,6 @@ struct Commit {
     var after: Int { header.after ?? 0 }
     var now: Int { wallClockMs() + header.clockOffset }
     var retainsMessages: Bool { conversations.values.contains { $0.retainedUpTo > 0 } }
-    var nextEntryKey: Int { (entries.last?.key ?? 0) + 1 }
     /// Whether the file has every transaction.
     var isDurable: Bool { opened?.held == nil && held == nil }
     /// Whether skipped items may have changed a retention that is not known yet.
@@ -117,7 +119,7 @@ struct Commit {
 
     /// Replaces what is in memory.
     func setContents(entries: [Outgoing], conversations list: [ConversationRecord]) {
-        self.entries = entries
+        self.entries.replaceAll(with: entries)
         conversations = Dictionary(list.map { ($0.id, $0) }) { $1 }
         evictableBytes = list.reduce(0) { $0 + $1.evictableBytes }
         (peers, lastConversationKey, nextDueAt) = (nil, list.last?.key ?? Space.conversations, .min)
@@ -127,7 +129,7 @@ struct Commit {
     /// Runs `body` atomically. On failure, the in-memory state is rolled back too. A full disk is no failure: see `isDurable`.
     func transaction(_ body: () throws -> Void) throws {
         let database = try database
-        let before = (header, entries)
+        let before = header
         undo = [:]
         do {
             try database.transaction {
@@ -145,7 +147,10 @@ struct Commit {
             }
         } catch {
             for (id, conv) in undo ?? [:] { set(id, conv) }
-            (header, entries) = before
+            // A new entry may have the key of a removed one, so all removals come first.
+            for id in commit.entries.keys { entries[id: id] = nil }
+            for (id, entry) in commit.entries { entries[id: id] = entry }
+            header = before
             (undo, commit) = (nil, Commit())
             throw report(error)
         }
@@ -157,7 +162,10 @@ struct Commit {
     func publishCommit() {
         if isDurable {
             (storedCommit, heldBytes, unsavedDrafts) = (header.commit, 0, [])
-            for index in entries.indices where !entries[index].isDurable { (entries[index].isDurable, commit.changesOutbox) = (true, true) }
+            for var entry in entries[.uncommitted] {
+                entry.isDurable = true
+                setEntry(entry.id, entry)
+            }
         }
         let done = commit
         commit = Commit()
@@ -184,7 +192,7 @@ struct Commit {
     private func set(_ id: String, _ conv: ConversationRecord?) {
         let old = conversations[id]
         if undo?.keys.contains(id) == false { undo?.updateValue(old, forKey: id) }
-        if conv?.peer != old?.peer { peers = nil }
+        if conv?.peer != old?.peer { (peers, commit.changesPeers) = (nil, true) }
         evictableBytes += (conv?.evictableBytes ?? 0) - (old?.evictableBytes ?? 0)
         conversations[id] = conv
         dueIDs.insert(id)
@@ -226,12 +234,11 @@ struct Commit {
         }
     }
 
-    func entry(_ id: String) -> Outgoing? { entries.first { $0.id == id } }
+    func entry(_ id: String) -> Outgoing? { entries[id: id] }
 
     func save(_ entry: Outgoing) throws {
         try database.put(Space.outbox, entry.key, entry.json)
-        if let index = entries.firstIndex(where: { $0.key == entry.key }) { entries[index] = entry } else { entries.append(entry) }
-        commit.changesOutbox = true
+        setEntry(entry.id, entry)
     }
 
     func updateEntry(_ id: String, _ change: (inout Outgoing) -> Void) throws {
@@ -241,10 +248,14 @@ struct Commit {
     }
 
     func removeEntry(_ id: String, confirmedBy response: JSON? = nil) throws {
-        guard let index = entries.firstIndex(where: { $0.id == id }) else { return }
-        let key = entries.remove(at: index).key
+        guard let key = entry(id)?.key else { return }
+        setEntry(id, nil)
         try database.delete(Space.outbox, from: key, to: key)
         commit.confirmed[id] = response
-        commit.changesOutbox = true
+    }
+
+    private func setEntry(_ id: String, _ entry: Outgoing?) {
+        if !commit.entries.keys.contains(id) { commit.entries.updateValue(entries[id: id], forKey: id) }
+        entries[id: id] = entry
     }
 }

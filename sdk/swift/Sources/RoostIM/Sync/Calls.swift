@@ -33,8 +33,9 @@
         // Reacquire the store before queueing, since an earlier call in this lane may be waiting for it.
         _ = try access.tryAcquire()
         store.monitor.signal()
-        let leaves = store.entries.filter { $0.operation == .leave && $0.fields["conversation"] == fields["conversation"] }.map(\.id)
-        waiting[id] = (fields, Set(store.entries.map(\.id)), false)
+        let leaves = store.entries[.changes].filter { $0.operation == .leave && $0.fields["conversation"] == fields["conversation"] }.map(
+            \.id)
+        waiting[id] = (fields, Set(store.entries[.changes].map(\.id)), false)
         defer {
             waiting[id] = nil
             store.monitor.signal()
@@ -42,7 +43,7 @@
         return try await lanes.run(Self.queries.contains(operation) ? id : fields.get("conversation") ?? operation) {
             try await access.acquire()
             try await store.monitor.wait { [store, connections] in
-                connections.isReplaced || !store.entries.contains { $0.error == nil && leaves.contains($0.id) }
+                connections.isReplaced || !store.entries[.changes].contains { $0.error == nil && leaves.contains($0.id) }
             }
             return try await connections.withConnection { connection in
                 await prepare()

@@ -20,7 +20,7 @@
             guard let message, !lacksVersion, !message.streaming, !edit.fields.flag("interrupted") else { return }
             edit.fields["version"] = .int(message.version)
         }
-        let previous = store.entries.last { $0.key < key && $0.operation == .edit && $0.error == nil && $0.chat == chat && $0.seq == seq }
+        let previous = store.entries[.changesOf(chat, seq: seq)].reversed().first { $0.key < key && $0.operation == .edit }
         let follows = previous?.id ?? stored.last { $0.chat == chat && $0.seq == seq }?.id
         edit.fields["follows"] = follows?.json ?? .null
     }

@@ -2,11 +2,11 @@
 extension Engine {
     func sync(timeoutMs: Int) async throws {
         try await runJob(timeoutMs: timeoutMs) { [self] in
-            let entries = Set(store.entries.map(\.id))
+            let entries = Set(store.entries.all.map(\.id))
             let positions = store.due.filter { $0.pendingReadSeq > 0 }
             try await connections.withConnection { connection in
                 try await wait(on: connection) { [store] in
-                    !store.entries.contains { $0.error == nil && entries.contains($0.id) }
+                    !store.entries.all.contains { $0.error == nil && entries.contains($0.id) }
                         && positions.allSatisfy { old in
                             store.conversations[old.id].map { $0.pendingReadSeq == 0 || $0.summary?.read ?? 0 > old.pendingReadSeq } ?? true
                         }

@@ -190,7 +190,7 @@ import Foundation
         if !access.isInBackground || !jobs.isEmpty { return true }
         // One chunk of an upload can take longer than a request.
         guard access.stalledMs < (sender.isUploading ? 60_000 : 25_000), !connections.isReplaced else { return false }
-        return calls.count > 0 || session?.hasPendingAck == true || store.entries.contains { $0.error == nil }
+        return calls.count > 0 || session?.hasPendingAck == true || store.entries.all.contains { $0.error == nil }
             || store.due.contains { $0.pendingReadSeq > 0 }
     }
 

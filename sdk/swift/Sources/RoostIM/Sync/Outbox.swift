@@ -14,8 +14,9 @@ import Foundation
     private var outcomes: [String: (entry: Outgoing, promise: Promise<JSON>)] = [:]
     /// The files of the entry that is being accepted.
     private var copying: [LocalFile] = []
-    private var hadFiles = true
-    private var mayHaveUnusedFiles = false
+    /// The copies of removed entries, until the store is durable.
+    private var releasedFiles: [LocalFile] = []
+    private var mayHaveUnusedFiles = true
 
     init(store: Store, access: StoreAccess) {
         self.store = store
@@ -33,7 +34,7 @@ import Foundation
         return try await enqueueLock.run("") {
             try await access.withStore {
                 try evictFailedChange()
-                guard store.entries.count < Self.maxEntries, store.entries.reduce(size, { $0 + $1.fileBytes }) <= Self.maxFileBytes else {
+                guard store.entries.count < Self.maxEntries, store.entries.fileBytes + size <= Self.maxFileBytes else {
                     throw RoostError(.outboxFull, "the outbox holds at most \(Self.maxEntries) entries and \(Self.maxFileBytes >> 20) MiB")
                 }
                 let copies = files.map(planCopy)
@@ -43,7 +44,7 @@ import Foundation
                     try await copy(files.flatMap(\.withThumbnails))
                     var entry = Outgoing(
                         id: id, operation: operation, chat: chat, fields: fields, localFiles: copies, isDurable: false,
-                        key: store.nextEntryKey, atMs: store.now, fileBytes: size)
+                        key: store.entries.nextKey, atMs: store.now, fileBytes: size)
                     if operation == .edit { try conditions.apply(to: &entry) }
                     try store.transaction { try store.save(entry) }
                     return receipt(for: entry)
@@ -94,19 +95,21 @@ import Foundation
 
     func committed(_ commit: Commit) {
         guard store.isOpen else { return }
-        if commit.changesOutbox || commit.isReload {
-            reportOutcomes(of: commit)
-            mayHaveUnusedFiles = mayHaveUnusedFiles || hadFiles || commit.isReload
-            hadFiles = store.entries.contains { !$0.localFiles.isEmpty }
-        }
+        reportOutcomes(of: commit)
+        for (id, old) in commit.entries where store.entry(id) == nil { releasedFiles += old?.localFiles ?? [] }
+        // A reload may bring removed entries back.
+        if commit.isReload { (releasedFiles, mayHaveUnusedFiles) = ([], true) }
         // Until then, the file may still have the entries that name them.
-        if mayHaveUnusedFiles, store.isDurable { deleteUnusedFiles() }
+        guard store.isDurable else { return }
+        for file in releasedFiles.flatMap(\.withThumbnails) { try? Disk.remove(file.url) }
+        releasedFiles = []
+        if mayHaveUnusedFiles { deleteUnusedFiles() }
     }
 
     private func reportOutcomes(of commit: Commit) {
         for (id, response) in commit.confirmed { confirm(id, response) }
-        for entry in store.entries {
-            if let error = entry.error { reject(entry.id, error) }
+        for id in commit.isReload ? Array(outcomes.keys) : Array(commit.entries.keys) {
+            if let error = store.entry(id)?.error { reject(id, error) }
         }
         if commit.isReload {
             for (id, outcome) in outcomes where store.entry(id) == nil { settleHandedOver(outcome.entry) }
@@ -120,7 +123,7 @@ import Foundation
     /// Drops a failed change from a full outbox, since the application may never discard those.
     private func evictFailedChange() throws {
         guard store.entries.count >= Self.maxEntries else { return }
-        guard let failed = store.entries.first(where: { $0.operation != .send && $0.error != nil }) else { return }
+        guard let failed = store.entries[.failedChanges].first else { return }
         try store.transaction { try store.removeEntry(failed.id) }
     }
 
@@ -170,7 +173,7 @@ import Foundation
 
     private func deleteUnusedFiles() {
         mayHaveUnusedFiles = false
-        let used = Set((store.entries.flatMap(\.localFiles).flatMap(\.withThumbnails) + copying).map(\.url.lastPathComponent))
+        let used = Set((store.entries.all.flatMap(\.localFiles).flatMap(\.withThumbnails) + copying).map(\.url.lastPathComponent))
         for file in Disk.list(store.files.outbox) where !used.contains(file.lastPathComponent) { try? Disk.remove(file) }
     }
 }

@@ -68,7 +68,7 @@
         let hasNewOwner = hasNewOwner
         let mayBeAnotherUser = hasNewOwner || cursor == 0 && !isRestored && !stored.keys.contains { listed[$0]?.kind == .direct }
         let error = isRestored ? .restored : RoostError(.unknownDevice, "this device was removed, so its user's name may have a new owner")
-        let failed = store.entries.filter { isRestored && isInvalidated($0.fields) || mayBeAnotherUser && $0.error == nil }.map(\.id)
+        let failed = store.entries.all.filter { isRestored && isInvalidated($0.fields) || mayBeAnotherUser && $0.error == nil }.map(\.id)
         try store.transaction {
             for response in [.null, lastPage] { store.header.cover(response) }
             for id in failed {

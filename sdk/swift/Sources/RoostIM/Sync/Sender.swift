@@ -54,13 +54,19 @@
     /// Switches connections. Confirmed changes are removed first, since a repeated `leave` would undo a later `join`.
     private func switchConnection(to new: Connection?) {
         try? remove(responses.filter { $0.value.conversation == nil }.map(\.key))
-        (connection, inFlight, responses, reuploaded) = (new, [], [:], [])
+        for id in responses.keys { setResponse(id, nil) }
+        (connection, inFlight, reuploaded) = (new, [], [])
+    }
+
+    private func setResponse(_ id: String, _ response: (conversation: String?, seq: Int)?) {
+        responses[id] = response
+        store.entries.setAnswered(id, response != nil)
     }
 
     /// The entries that can be transmitted now. Also starts the uploads of entries that are next in their conversation.
     private func nextEntries() -> [Outgoing] {
         var (lanes, held, ready) = (Set<Chat>(), Set<Chat>(), [Outgoing]())
-        for entry in store.entries where entry.error == nil && responses[entry.id] == nil {
+        for entry in store.entries.heads {
             guard inFlight.count + ready.count < 32 else { break }
             let lane = store.conversation(of: entry.chat).map(Chat.conversation) ?? entry.chat
             if waitsLong(entry), !lanes.contains(lane) { held.insert(lane) }
@@ -89,7 +95,7 @@
             return store.conversations[id].map { !$0.isStale && $0.tail >= response.seq } ?? true
         }
         try remove(Array(applied.keys))
-        for id in applied.keys { responses[id] = nil }
+        for id in applied.keys { setResponse(id, nil) }
     }
 
     private func remove(_ ids: [String]) throws {
@@ -137,10 +143,10 @@
         if entry.operation == .send { return try confirm(entry, response.decoded()) }
         if entry.operation == .edit { outbox.conditions.recordStored(entry) }
         // The response to a reaction or leave has no queue position, and there may be no item. Wait for the queue's tail instead.
-        responses[entry.id] = (nil, response.get("seq") ?? .unbounded)
+        setResponse(entry.id, (nil, response.get("seq") ?? .unbounded))
         guard !response.has("seq") else { return }
         let tail = try await connection.tail()
-        responses[entry.id] = (nil, tail)
+        setResponse(entry.id, (nil, tail))
     }
 
     /// Shows the limit, and waits for it or until the entry is discarded. The entry is then transmitted anew.
@@ -158,7 +164,7 @@
     private func confirm(_ entry: Outgoing, _ sent: Sent) throws {
         outbox.confirm(entry.id, sent.json)
         guard store.entry(entry.id) != nil else { return }
-        responses[entry.id] = (sent.conversation, sent.seq)
+        setResponse(entry.id, (sent.conversation, sent.seq))
         guard store.conversations[sent.conversation] == nil || store.conversation(of: entry.chat) == nil else { return }
         try store.transaction { store.update(sent.conversation) { $0.peer = entry.fields.get("to") ?? $0.peer } }
     }

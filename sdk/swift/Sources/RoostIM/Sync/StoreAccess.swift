@@ -123,7 +123,7 @@
 
     func tick() {
         updateForegroundState()
-        guard store.isOpen, !store.isDetached, isInBackground, lock?.isRequested == true, store.entries.allSatisfy(\.isDurable) else {
+        guard store.isOpen, !store.isDetached, isInBackground, lock?.isRequested == true, store.entries[.uncommitted].isEmpty else {
             return
         }
         release(RoostError(.storeLocked, "another client took over the store"))

@@ -11,9 +11,8 @@
     private var rowValidity: [String: Range<Int>] = [:]
     private var listValidity = Int.min..<Int.max
     /// The unsent messages, by conversation.
-    private var pending: [String: [Outgoing]] = [:]
-    /// The pending edits, recalls, reactions and leaves, by conversation.
-    private var changes: [Chat: [Outgoing]] = [:]
+    private var pending: [String: EntryList] = [:]
+    private var published = (sends: EntryList(), changes: EntryList())
 
     init(_ store: Store) {
         self.store = store
@@ -48,18 +47,21 @@
     }
 
     func committed(_ commit: Commit) {
-        let (oldChanges, oldPending) = (changes, pending)
-        if commit.changesOutbox || commit.isReload {
-            outbox.set(store.entries.filter { $0.operation == .send })
-            pendingChanges.set(store.entries.filter { $0.operation != .send })
-            changes = Dictionary(grouping: pendingChanges.value.filter { $0.error == nil }, by: \.chat)
+        let changed = commit.entries.compactMap { id, old in old ?? store.entry(id) }
+        let (sends, changes) = (store.entries[.sends], store.entries[.changes])
+        if sends != published.sends { outbox.change { sends.array } }
+        if changes != published.changes { pendingChanges.change { changes.array } }
+        published = (sends, changes)
+        var ids = commit.conversations.union(changed.compactMap { store.conversation(of: $0.chat) })
+        var candidates = ids
+        if commit.changesPeers || commit.isReload {
+            candidates.formUnion(Array(pending.keys) + store.entries[.sends].compactMap { store.conversation(of: $0.chat) })
         }
-        pending = [:]
-        for entry in outbox.value {
-            if let id = store.conversation(of: entry.chat) { pending[id, default: []].append(entry) }
+        for id in candidates {
+            let entries = unsent(in: id, to: peer(of: id))
+            if entries != pending[id] ?? EntryList() { ids.insert(id) }
+            pending[id] = entries.isEmpty ? nil : entries
         }
-        var ids = commit.conversations.union(pending.keys(differingFrom: oldPending))
-        if commit.changesOutbox { for case .conversation(let id) in changes.keys(differingFrom: oldChanges) { ids.insert(id) } }
         if commit.isReload { ids.formUnion(list.all.value.map(\.id) + store.conversations.keys) }
         list.update(ids, place: place)
         for window in windows { window.committed(commit) }
@@ -86,10 +88,13 @@
                 else { continue }
                 timeline.messages[index].json["body"] = text.json
             }
-            for change in changes[.conversation(conv.id)] ?? [] { change.apply(to: &timeline.messages) }
+            applyChanges(in: conv.id, to: &timeline.messages)
         }
         (timeline.hasOlder, timeline.hasNewer, timeline.isLoading) = (window.hasOlder, window.hasNewer, window.missingPage != nil)
-        if !window.hasNewer { timeline.pending = outbox.value.filter { belongs($0, to: window) } }
+        if !window.hasNewer {
+            let user = if case .user(let user) = window.chat { user } else { window.conversation.flatMap(peer) }
+            timeline.unsent = unsent(in: window.conversation, to: user, thread: window.thread)
+        }
         window.timeline.set(timeline)
     }
 
@@ -97,27 +102,37 @@
         .init(conversation: window.conversation ?? "", seq: message.seq, editedAtMs: message.editedAtMs)
     }
 
-    private func belongs(_ entry: Outgoing, to window: Window) -> Bool {
-        guard window.thread == nil || entry.fields.get("thread") == window.thread else { return false }
-        if case (.user(let recipient), .user(let other)) = (entry.chat, window.chat) { return recipient.isSame(as: other) }
-        return window.conversation != nil && store.conversation(of: entry.chat) == window.conversation
+    /// The user whose messages go to this conversation.
+    private func peer(of id: String) -> String? {
+        store.conversations[id]?.peer.flatMap { store.conversation(of: .user($0)) == id ? $0 : nil }
+    }
+
+    private func unsent(in conversation: String?, to user: String?, thread: Int? = nil) -> EntryList {
+        let chats = [conversation.map(Chat.conversation), user.map(Chat.user)].compactMap { $0 }
+        return chats.reduce(EntryList()) { $0.merged(with: store.entries[.sendsTo(.init($1), thread: thread)]) }
+    }
+
+    private func applyChanges(in id: String, to messages: inout [Message]) {
+        guard !store.entries[.changesIn(.conversation(id))].isEmpty else { return }
+        for seq in messages.map(\.seq) {
+            for change in store.entries[.changesOf(.conversation(id), seq: seq)] { change.apply(to: &messages) }
+        }
     }
 
     /// A conversation's row and its place in the list, if it is listed.
     private func place(of id: String) -> ListOrder.Place? {
         rowValidity[id] = nil
-        let waiting = changes[.conversation(id)] ?? []
         guard let conv = store.conversations[id], var summary = conv.summary, !summary.hidden else { return nil }
-        guard !waiting.contains(where: { $0.operation == .leave }) else { return nil }
+        guard store.entries[.changesOf(.conversation(id), seq: nil)].isEmpty else { return nil }
         if conv.pendingReadSeq > 0 { summary.markRead(to: conv.pendingReadSeq) }
         if summary.json.has("last") {
             let (last, now) = (Message(unchecked: summary.json["last"]), store.now)
             let expiry = conv.expiry(of: last)
             let start = expiry > now ? Int.min : expiry
             var end = expiry > now ? expiry : .unbounded
-            if expiry <= now || !waiting.isEmpty {
+            if expiry <= now || !store.entries[.changesIn(.conversation(id))].isEmpty {
                 var newest = ((try? store.messages(in: conv, limit: pageSize)) ?? [last]).filter { conv.expiry(of: $0) > now }
-                for change in waiting { change.apply(to: &newest) }
+                applyChanges(in: id, to: &newest)
                 summary.json["last"] = newest.last?.json ?? .null
                 end = min(end, newest.last.map(conv.expiry) ?? end)
             }
@@ -127,13 +142,9 @@
             }
         }
         let senders = conv.profiles.filter { conv.senders[$0.key] != nil && $0.value != .empty }
-        let row = ListRow(conversation: summary, draft: conv.draft, pending: pending[id] ?? [], senders: senders)
+        let row = ListRow(conversation: summary, draft: conv.draft, senders: senders, unsent: pending[id] ?? EntryList())
         return ListOrder.Place(order: (summary.pinned ? 0 : 1, -conv.sortKey, id), row: row)
     }
-}
-
-extension Dictionary where Value: Equatable {
-    fileprivate func keys(differingFrom other: Self) -> Set<Key> { Set(keys).union(other.keys).filter { self[$0] != other[$0] } }
 }
 
 extension Outgoing {

@@ -20,7 +20,7 @@ internal class Cache(private val disk: Store, val user: String, device: String?,
     @Volatile var meta = Meta(json("user" to user, "device" to (device ?: randomId())))
         private set
     val conversations = HashMap<String, ConversationRecord>()
-    val outbox = LinkedHashMap<String, OutboxEntry>()
+    val outbox = OutboxEntries()
     val loss = MutableStateFlow<StoreLoss?>(null)
     val now get() = System.currentTimeMillis() + meta.clockOffset
     val files = StoredFiles(disk.path, mediaBytes, conversations)
@@ -141,7 +141,7 @@ internal class Cache(private val disk: Store, val user: String, device: String?,
             change().also { persist() }
         } catch (error: Exception) {
             // Drop this transaction's new entries: recovery from corruption rewrites the outbox from memory, and would revive a failed send.
-            outbox.values.removeAll { it.key >= firstNewKey }
+            for (entry in outbox.values.filter { it.key >= firstNewKey }) outbox.remove(entry.clientId)
             recover(error.asRoost())
             throw error
         }
@@ -257,11 +257,14 @@ internal class Cache(private val disk: Store, val user: String, device: String?,
 
     fun enqueue(json: JSONObject) = OutboxEntry(nextKey++, json).also {
         save(it)
-        outbox[it.clientId] = it
+        outbox.add(it)
         durability.uncommittedEntries += it.clientId
     }
 
-    fun save(entry: OutboxEntry) = store.put(OUTBOX, entry.key, entry.toJson().toString())
+    fun save(entry: OutboxEntry) {
+        store.put(OUTBOX, entry.key, entry.toJson().toString())
+        outbox.update(entry)
+    }
 
     fun isCommitted(entry: OutboxEntry) = entry.clientId !in durability.uncommittedEntries
 
@@ -387,7 +390,8 @@ internal class Cache(private val disk: Store, val user: String, device: String?,
         haveProfilesChanged = true
         meta = stored ?: emptyMeta()
         storedConversations.associateByTo(conversations.apply { clear() }) { it.id }
-        entries.associateByTo(outbox.apply { clear() }) { it.clientId }
+        outbox.clear()
+        entries.forEach(outbox::add)
         nextKey = (storedConversations.map { it.key } + entries.map { it.key } + CONVERSATIONS).max() + 1
         if (first?.long("version") == 1L) for (conv in storedConversations) markDirty(conv.id).bytes = size(conv, 0..INFINITY)
         totalBytes = 0

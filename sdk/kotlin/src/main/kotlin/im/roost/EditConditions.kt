@@ -7,8 +7,8 @@ internal class EditConditions(private val cache: Cache) {
     /** This client's last stored edit of each message, whose result the cache or the caller may not know yet. */
     private val stored = LinkedHashMap<Pair<String?, Long?>, String>()
 
-    /** Sets `version`, unless the caller has, and `follows`. [earlier] are the outbox entries before this edit. */
-    fun apply(edit: JSONObject, earlier: Collection<OutboxEntry>) {
+    /** Sets `version`, unless the caller has, and `follows`. [key] is that of the edit's entry, if it is in the outbox. */
+    fun apply(edit: JSONObject, key: Long = INFINITY) {
         val message = cache.conversations[edit.text("conversation")]?.let { cache.message(it, edit.getLong("seq")) }
         // A message last edited before 0.1.5 has no version.
         val lacksVersion = message?.long("edited_at_ms") != null && !message.has("version")
@@ -17,7 +17,7 @@ internal class EditConditions(private val cache: Cache) {
             if (message == null || lacksVersion || message.flag("streaming") || STREAMING_FLAGS.any(edit::flag)) return
             edit.put("version", message.long("version") ?: 0)
         }
-        val previous = earlier.lastOrNull { it.operation == "edit" && it.error == null && target(it.fields) == target(edit) }
+        val previous = cache.outbox.changesOf(edit.text("conversation"), edit.long("seq")).lastOrNull { it.operation == "edit" && it.key < key }
         if (!edit.has("follows")) edit.putOpt("follows", previous?.fields?.text("client_id") ?: stored[target(edit)])
     }
 
@@ -25,7 +25,7 @@ internal class EditConditions(private val cache: Cache) {
     fun renew(entry: OutboxEntry) {
         val refused = entry.fields.long("version")
         CONDITIONS.forEach(entry.fields::remove)
-        apply(entry.fields, cache.outbox.values.takeWhile { it !== entry })
+        apply(entry.fields, entry.key)
         // If the device knows no later version, the same condition would fail again.
         if (entry.fields.long("version") == refused) CONDITIONS.forEach(entry.fields::remove)
     }

@@ -68,7 +68,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
     private val hasRequests get() = activeCalls > 0 || cache.outbox.values.any { it.error == null } || cache.due.any { it.pendingReadSeq > 0 }
 
     /** Gives work in the background more time. */
-    fun noteProgress() = stall.start(if (cache.outbox.values.any { it.upload?.isActive == true }) UPLOAD_STALL_MS else STALL_MS)
+    fun noteProgress() = stall.start(if (outbox.isUploading()) UPLOAD_STALL_MS else STALL_MS)
 
     suspend fun start() {
         access.open()

@@ -41,10 +41,9 @@ public class History internal constructor(
         val messages = if (isChanged) cache.read { messages(conv, checkExpiry = changed == null) }.orEmpty() else state.value.messages
         val id = conv?.id ?: conversation
         val peer = to ?: conv?.peer
-        val sentIds by lazy { messages.asReversed().asSequence().filter { it.sender == cache.user }.take(PAGE_SIZE).map { it.clientId }.toSet() }
-        val pending = engine.views.outbox.value
-            .filter { !window.hasNewer && if (it.to == null) it.conversation == id else it.to == peer }
-            .filter { (window.thread == null || it.thread == window.thread) && it.clientId !in sentIds }
+
+        fun sentIds() = messages.asReversed().asSequence().filter { it.sender == cache.user }.take(PAGE_SIZE).map { it.clientId }.toSet()
+        val pending = if (window.hasNewer) emptyList() else engine.views.outgoing.unsent(id, peer, window.thread, except = ::sentIds)
         state.value = Timeline(id, messages, pending, window.hasOlder, window.hasNewer, conv?.reads.orEmpty())
     }
 
@@ -66,7 +65,7 @@ public class History internal constructor(
         retention = currentRetention
         if (conv != null && checkExpiry) window.messages.retainAll { views.isVisible(conv, it) }
         window.fit()
-        if (conv == null || (conv.id !in views.changes && window.messages.none { it.streaming })) return window.messages.toList()
+        if (conv == null || (!engine.cache.outbox.hasChanges(conv.id) && window.messages.none { it.streaming })) return window.messages.toList()
         return window.messages.mapNotNull { views.withChanges(conv, if (it.streaming) engine.ephemeral.streamed(conv.id, it) else it) }
     }
 }

@@ -27,6 +27,9 @@ internal class Outbox(private val engine: Engine) {
     val conditions = EditConditions(cache)
     val progress = MutableStateFlow<Map<String, Double>>(emptyMap())
 
+    /** The entries whose uploads may be running. */
+    val uploading = HashSet<OutboxEntry>()
+
     suspend fun send(fields: JSONObject, files: List<LocalFile>): Delivery {
         val (entry, result, delivery) = accept(json("fields" to fields), files) { Triple(it, result(it), delivery(it)) }
         if (cache.isCommitted(entry)) return delivery
@@ -101,7 +104,8 @@ internal class Outbox(private val engine: Engine) {
     }
 
     fun reportFailures() {
-        for (entry in cache.outbox.values) entry.error?.let { results.remove(entry.clientId)?.completeExceptionally(it) }
+        for (entry in cache.outbox.unreported) entry.error?.let { results.remove(entry.clientId)?.completeExceptionally(it) }
+        cache.outbox.unreported.clear()
     }
 
     /**
@@ -109,7 +113,7 @@ internal class Outbox(private val engine: Engine) {
      * message was recalled or has expired.
      */
     fun removeConfirmed() {
-        val confirmed = cache.outbox.values.filter { entry ->
+        val confirmed = cache.outbox.answered.filter { entry ->
             val sent = entry.sent ?: return@filter false
             cache.conversations[sent.conversation]?.let { !it.isStale && (it.tail ?: 0) >= sent.seq } ?: true
         }
@@ -121,6 +125,11 @@ internal class Outbox(private val engine: Engine) {
         val sent = entry.sent ?: return null
         val conv = cache.conversations[sent.conversation] ?: return null
         return cache.message(conv, sent.seq)?.let { cache.markDirty(conv.id) to Message.fromJson(it) }
+    }
+
+    fun isUploading(): Boolean {
+        uploading.retainAll { it.upload?.isActive == true && cache.outbox[it.clientId] === it }
+        return uploading.isNotEmpty()
     }
 
     fun close() = results.values.forEach { it.completeExceptionally(closed()) }
@@ -136,7 +145,7 @@ internal class Outbox(private val engine: Engine) {
                 // A recall or a leave passes the entries that a limit holds for long.
                 fun laneOf(entry: OutboxEntry) = lane(entry).let { if (entry.withdraws && it in held) "past $it" else it }
                 val lanes = inFlight.mapTo(HashSet(), ::laneOf)
-                val next = cache.outbox.values.filter { it.error == null && it.sent == null && lanes.add(laneOf(it)) }
+                val next = cache.outbox.heads.asSequence().filter { lanes.add(laneOf(it)) }
                 for (entry in next) {
                     if (inFlight.size >= BATCH_SIZE) break
                     if (entry.needsUpload && inFlight.count { it.needsUpload } >= MAX_UPLOADS) continue
@@ -147,7 +156,7 @@ internal class Outbox(private val engine: Engine) {
                 engine.until { engine.version != version }
             }
         } finally {
-            for (entry in cache.outbox.values) entry.sent = null
+            for (entry in cache.outbox.answered.toList()) cache.outbox.update(entry.apply { sent = null })
         }
     }
 
@@ -158,20 +167,20 @@ internal class Outbox(private val engine: Engine) {
     }
 
     private suspend fun enqueue(record: JSONObject, files: List<LocalFile>): OutboxEntry {
-        val entries = cache.outbox.values
+        val entries = cache.outbox
         if (entries.size >= MAX_ENTRIES) {
             // Make room by dropping a failed change, since the application may never discard those.
-            val failed = entries.find { !it.isSend && it.error != null } ?: throw RoostException("outbox_full", "the outbox has $MAX_ENTRIES entries")
+            val failed = entries.failedChanges.firstOrNull() ?: throw RoostException("outbox_full", "the outbox has $MAX_ENTRIES entries")
             discard(failed.clientId)
         }
-        val stagedBytes = sizeOf(entries.flatMap { it.localFiles })
+        val stagedBytes = entries.fileBytes
         val stagedFiles = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { copy(files, stagedBytes) }
         // If the message will be transmitted at once, record its first attempt now to save a second commit.
-        val isNext = files.isEmpty() && !record.has("operation") && engine.connections.session != null && entries.all { it.sent != null }
+        val isNext = files.isEmpty() && !record.has("operation") && engine.connections.session != null && entries.answered.size == entries.size
         val details = mapOf("local_files" to stagedFiles, "at_ms" to cache.now, "tried_ms" to cache.now.takeIf { isNext })
         try {
             return cache.write {
-                if (record.text("operation") == "edit") conditions.apply(record.getJSONObject("fields"), entries)
+                if (record.text("operation") == "edit") conditions.apply(record.getJSONObject("fields"))
                 cache.enqueue(json(record.fields() + details))
             }
         } catch (error: RoostException) {

@@ -35,11 +35,12 @@ internal class Transmission(private val engine: Engine, private val session: Ses
             return
         }
         engine.noteProgress()
-        entry.limited = null
+        cache.outbox.update(entry.apply { limited = null })
         if (entry.isSend) {
             val sent = Sent.fromJson(ok)
             if (sent.conversation !in cache.conversations) cache.write { cache.markDirty(sent.conversation).peer = entry.to }
             entry.sent = sent
+            cache.outbox.update(entry)
             return engine.outbox.confirm(entry.clientId, ok)
         }
         if (entry.operation == "edit") engine.outbox.conditions.recordStored(entry.fields)
@@ -108,6 +109,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
             upload().also { watch.cancel() }
         }
         entry.upload = upload
+        engine.outbox.uploading += entry
         engine.noteProgress()
         return upload.await().also { entry.upload = null }
     }

@@ -11,22 +11,14 @@ internal class Views(private val cache: Cache) {
     val histories = LinkedHashSet<History>()
     val lists = LinkedHashSet<ConversationList>()
     val order = ListOrder(cache.conversations, ::displayedSummary)
+    val outgoing = OutboxViews(cache)
     private var lastExpiry = 0L
     private var nextExpiry = INFINITY
 
-    /** The unsent messages, by their conversation or recipient. */
-    private var unsent = emptyMap<Pair<String?, String?>, List<Outgoing>>()
-
-    /** The pending edits, recalls, reactions and leaves, by conversation. */
-    var changes = emptyMap<String, List<OutboxEntry>>()
-        private set
-
     /** Updates the views of the conversations with the [changed] IDs, or of all if that is null. */
     fun publish(changed: Set<String>?) {
-        val before = changes.keys
-        val (sends, others) = cache.outbox.values.partition { it.isSend }
-        changes = others.filter { it.error == null }.groupBy { it.conversation.orEmpty() }
-        val affected = changed?.plus(before + changes.keys)
+        val amended = outgoing.update()
+        val affected = changed?.plus(amended)
         if (cache.haveProfilesChanged) {
             profiles.value = buildMap { for ((user, json) in cache.profiles) if (json != null) put(user, Profile.fromJson(json)) }
             cache.haveProfilesChanged = false
@@ -37,9 +29,8 @@ internal class Views(private val cache: Cache) {
             conversations.value = ArrayList(order.summaries)
         }
         val previous = outbox.value
-        outbox.value = sends.map(::outgoing)
-        pendingChanges.value = others.map(::outgoing)
-        unsent = outbox.value.groupBy { it.conversation to it.to }
+        outbox.value = outgoing.sends
+        pendingChanges.value = outgoing.changes
         if (isListChanged || outbox.value !== previous) lists.forEach(ConversationList::update)
         for (history in histories) history.update(affected)
     }
@@ -47,21 +38,21 @@ internal class Views(private val cache: Cache) {
     /** A listed conversation's row, which is built only after a change. */
     fun row(place: Place): ListRow {
         val conv = place.conv
-        val (byId, byPeer) = unsent[conv.id to null].orEmpty() to unsent[null to conv.peer].orEmpty()
-        val pending = if (byId.isEmpty() || byPeer.isEmpty()) byId + byPeer else outbox.value.filter((byId + byPeer).toSet()::contains)
+        val pending = outgoing.unsent(conv.id, conv.peer)
         place.row?.let { if (it.pending == pending) return it }
         val senders = conv.senders.keys.mapNotNull { user -> profiles.value[user]?.let { user to it } }.toMap()
         return ListRow(place.shown, conv.draft, pending, senders).also { place.row = it }
     }
 
     /** Applies the pending edits and reactions to a message. Returns null if a recall is pending. */
-    fun withChanges(conv: ConversationRecord, stored: Message): Message? = changes[conv.id].orEmpty().fold(stored) { message, entry ->
-        val fields = entry.fields
-        when {
-            fields.long("seq") != message.seq -> message
-            entry.operation == "recall" -> return null
-            entry.operation == "react" -> reacted(message, fields.getString("reaction"), fields.optBoolean("on", true))
-            else -> edited(message, entry)
+    fun withChanges(conv: ConversationRecord, stored: Message): Message? {
+        val changes = cache.outbox.changesOf(conv.id, stored.seq)
+        return changes.fold(stored) { message, entry ->
+            when (entry.operation) {
+                "recall" -> return null
+                "react" -> reacted(message, entry.fields.getString("reaction"), entry.fields.optBoolean("on", true))
+                else -> edited(message, entry)
+            }
         }
     }
 
@@ -84,11 +75,9 @@ internal class Views(private val cache: Cache) {
         return isVisible
     }
 
-    private fun outgoing(entry: OutboxEntry) = entry.toOutgoing(cache.files.staged, cache.isCommitted(entry))
-
     private fun displayedSummary(conv: ConversationRecord): Conversation? {
         var summary = conv.summary?.takeUnless { it.hidden } ?: return null
-        if (changes[conv.id]?.any { it.operation == "leave" } == true) return null
+        if (cache.outbox.changesOf(conv.id, null).any { it.operation == "leave" }) return null
         val last = summary.last?.takeIf { isVisible(conv, it) }?.let { withChanges(conv, it) ?: newestVisible(conv) }
         if (last !== summary.last) summary = summary.copy(last = last)
         if (conv.pendingReadSeq == 0L) return summary
