@@ -6,7 +6,10 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use reqwest::{Body, Client, Method, RequestBuilder, Response, Version};
+use roost_service::limits::MAX_TRANSFERS_PER_USER;
 use serde_json::{Value, json};
+use tokio::sync::{oneshot, watch};
+use tokio::time::sleep;
 
 use crate::attachments::try_upload;
 use crate::revocation::retire_shared_key;
@@ -15,12 +18,6 @@ use crate::tls::https_client;
 
 fn request(client: &Client, node: &TestNode, method: Method, path: &str) -> RequestBuilder {
     client.request(method, format!("https://{}{path}", node.address())).timeout(DEADLINE)
-}
-
-/// A body that never ends.
-fn stalled() -> Body {
-    let first = stream::iter([std::io::Result::Ok(Bytes::from("{"))]);
-    Body::wrap_stream(first.chain(stream::pending()))
 }
 
 /// Begins a download that is longer than the client's window and the sockets' buffers, and does not read it.
@@ -68,6 +65,42 @@ async fn requests_files_and_refusals_share_a_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn uploads_that_wait_for_their_turn_block_no_other() {
+    let node = TestNode::start().await;
+    let (client, token) = (https_client(&node), node.token("ann"));
+    let upload = |body: Body| {
+        let post = request(&client, &node, Method::POST, "/v1/files").bearer_auth(&token);
+        tokio::spawn(post.header("content-length", 3 << 20).body(body).send())
+    };
+    // Until it knows the protocol, the client opens a connection for each request.
+    request(&client, &node, Method::GET, "/healthz").send().await.unwrap();
+    let (release, released) = watch::channel(false);
+    let mut uploads = Vec::from_iter((0..MAX_TRANSFERS_PER_USER).map(|_| {
+        let mut released = released.clone();
+        upload(Body::wrap_stream(stream::once(async move {
+            released.wait_for(|it| *it).await.map(|_| vec![1; 3 << 20])
+        })))
+    }));
+    eventually("all turns are taken", async || {
+        node.metric("roost_file_transfers").await == MAX_TRANSFERS_PER_USER as f64
+    })
+    .await;
+    uploads.extend((0..4).map(|_| upload(vec![2; 3 << 20].into())));
+    eventually("their windows count as input", async || {
+        node.metric(r#"roost_memory_used_bytes{share="input"}"#).await
+            >= (uploads.len() << 21) as f64
+    })
+    .await;
+    // Time to fill the windows.
+    sleep(Duration::from_millis(300)).await;
+    release.send_replace(true);
+    for done in join_all(uploads).await {
+        assert_eq!(done.unwrap().unwrap().status(), 201);
+    }
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_stream_takes_a_slot_and_health_checks_need_none() {
     let node = TestNode::start_with(|edge| {
         (edge.max_http_connections, edge.request_timeout) = (3, NEVER);
@@ -76,15 +109,19 @@ async fn each_stream_takes_a_slot_and_health_checks_need_none() {
     let client = https_client(&node);
     let status =
         async |path| request(&client, &node, Method::GET, path).send().await.unwrap().status();
-    // One slot is the connection's.
-    let slow = [(); 2].map(|()| {
+    // This opens the connection, which takes one slot.
+    let first = request(&client, &node, Method::GET, "/v1/cluster").bearer_auth(node.admin());
+    first.send().await.unwrap().error_for_status().unwrap().bytes().await.unwrap();
+    let mut slow = Vec::new();
+    for _ in 0..2 {
+        let (begun, has_begun) = oneshot::channel();
+        let body = stream::once(async { begun.send(()).map(|()| "{").map_err(|()| "ended") });
         let post = request(&client, &node, Method::POST, "/v1/tokens").bearer_auth(node.admin());
-        tokio::spawn(post.header("content-type", "application/json").body(stalled()).send())
-    });
-    eventually("all slots are taken", async || {
-        node.http("GET", "/v1/sign-in", None, None).await.0 == 503
-    })
-    .await;
+        let post = post.header("content-type", "application/json");
+        slow.push(tokio::spawn(post.body(Body::wrap_stream(body.chain(stream::pending()))).send()));
+        // Later requests follow its headers.
+        has_begun.await.unwrap();
+    }
     assert_eq!(status("/v1/sign-in").await, 503);
     assert_eq!(status("/healthz").await, 200);
 
@@ -101,9 +138,11 @@ async fn a_strangers_stalled_stream_loses_the_last_slot() {
         (edge.max_http_connections, edge.request_timeout) = (1, NEVER);
     })
     .await;
+    let first = stream::iter([std::io::Result::Ok(Bytes::from("{"))]);
+    let stalled = Body::wrap_stream(first.chain(stream::pending()));
     let post = request(&https_client(&node), &node, Method::POST, "/v1/session");
     let stranger =
-        tokio::spawn(post.header("content-type", "application/json").body(stalled()).send());
+        tokio::spawn(post.header("content-type", "application/json").body(stalled).send());
     eventually("the stream is reset", async || {
         node.http("GET", "/v1/sign-in", None, None).await.0 == 200 && stranger.is_finished()
     })

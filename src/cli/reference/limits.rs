@@ -201,7 +201,7 @@ fn transports() -> String {
         ("Reads that may need the disk, at once on a node", count(service::MAX_RUNNING_READS), &reads),
         ("HTTP request line and headers", bytes(http::MAX_HEAD_BYTES), "Includes the query; HTTP 431 or 414"),
         ("HTTP headers", count(http::MAX_HEADERS), "HTTP 431"),
-        ("Requests in progress on an HTTP/2 connection", count(http::MAX_HTTP2_STREAMS as usize), "Clients queue the others, or open another connection"),
+        ("Requests in progress on an HTTP/2 connection", count(http::MAX_HTTP2_STREAMS as usize), "Long polls count too. A client must queue further ones, or open another connection; otherwise `REFUSED_STREAM`"),
         ("Parameter in an HTTP path", bytes(protocol::MAX_ID_BYTES), "After percent-decoding; `bad_request`. URL parsers resolve the IDs `.` and `..`, so the SDKs and commands refuse them there"),
         ("HTTP request body", bytes(http::MAX_REQUEST_BODY_BYTES), "As encoded; not for uploads"),
         ("The same, on a route without a token", bytes(http::MAX_PUBLIC_BODY_BYTES), ""),

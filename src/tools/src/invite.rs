@@ -60,7 +60,7 @@ pub(crate) struct Invite {
     /// The same for one user of a list; may be repeated
     #[arg(long, value_name = "ID")]
     confirm: Vec<UserId>,
-    /// Invite as a guest, who reaches only this conversation and its members; may be repeated
+    /// Invite as a guest, who reaches only this conversation and its members; needs --until, and may be repeated
     #[arg(long, value_name = "CONVERSATION", requires = "until")]
     guest: Vec<String>,
     /// The last day of a guest's access, in UTC; or a time, or a duration such as 30d

@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::SystemTime;
+use std::time::{Duration, UNIX_EPOCH};
 
 use axum::body::Body;
 use axum::http::header::{CONNECTION, CONTENT_LENGTH, DATE, HOST, UPGRADE};
@@ -17,23 +17,28 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use h2::server::{Builder, Connection, SendResponse};
 use h2::{Reason, RecvStream, SendStream};
 use hyper::body::{Body as HttpBody, Frame, SizeHint};
+use roost_config::Share;
 use roost_service::limits::MIN_TRANSFER_BYTES;
 use tokio::sync::oneshot;
 
 use super::client_connection::HttpClient;
+use super::memory::Window;
 use super::phase::{Phase, PhaseTracker};
 use crate::limits::{MAX_HEAD_BYTES, MAX_HTTP2_STREAMS};
 use crate::listeners::wire::MaybeTlsStream;
 
-/// The request bodies that an entitled client may have in flight, in bytes. A stranger keeps the protocol's 64 KiB.
-const WINDOW_BYTES: u32 = 512 * 1024;
+/// The protocol's initial window of a connection, in bytes. All requests without a token share it.
+const SHARED_WINDOW: u32 = 65_535;
+/// A stream's window is this part of the memory for input.
+const WINDOWS_PER_SHARE: usize = 64;
 
 /// Serves a connection until it ends.
 pub(super) async fn serve(client: Arc<HttpClient>, stream: MaybeTlsStream) {
+    let window = (client.context().memory().budget.of(Share::Input) / WINDOWS_PER_SHARE) as u32;
     let handshake = Builder::new()
         .max_concurrent_streams(MAX_HTTP2_STREAMS)
         .max_header_list_size(MAX_HEAD_BYTES as u32)
-        .initial_window_size(WINDOW_BYTES)
+        .initial_window_size(window)
         .handshake(stream);
     let opened = client.watch(async {
         tokio::select! {
@@ -42,17 +47,21 @@ pub(super) async fn serve(client: Arc<HttpClient>, stream: MaybeTlsStream) {
         }
     });
     let Some(mut connection) = opened.await.flatten() else { return };
-    client.watch(run_streams(&client, &mut connection)).await;
+    client.watch(run_streams(&client, &mut connection, window)).await;
     // This tells the client which of its requests it can safely repeat.
     connection.abrupt_shutdown(Reason::NO_ERROR);
     let _ = poll_fn(|cx| connection.poll_closed(cx)).now_or_never();
 }
 
 /// Runs all streams on this task, until the connection closes, or the node stops and the last has ended.
-async fn run_streams(client: &HttpClient, connection: &mut Connection<MaybeTlsStream, Bytes>) {
+async fn run_streams(
+    client: &HttpClient,
+    connection: &mut Connection<MaybeTlsStream, Bytes>,
+    window: u32,
+) {
     let (mut running, mut streams) = (FuturesUnordered::new(), Vec::<Arc<HttpClient>>::new());
     let mut stopping = pin!(client.context().stopping());
-    let (mut is_stopping, mut is_wide) = (false, false);
+    let (mut is_stopping, mut windows) = (false, 0);
     poll_fn(|cx| {
         if !is_stopping && stopping.as_mut().poll(cx).is_ready() {
             is_stopping = true;
@@ -66,11 +75,15 @@ async fn run_streams(client: &HttpClient, connection: &mut Connection<MaybeTlsSt
             let is_entitled = streams.iter().any(|it| it.tracker().state().is_entitled())
                 && client.try_acquire_slot();
             client.tracker().follow_streams(!streams.is_empty(), is_entitled);
-            if is_entitled && !std::mem::replace(&mut is_wide, true) {
-                connection.set_target_window_size(WINDOW_BYTES);
+            // Each has its own window, or an upload that waits for its turn would block those that it waits for.
+            let sending =
+                streams.iter().filter(|it| it.tracker().state().sends_with_token()).count() as u32;
+            if std::mem::replace(&mut windows, sending) != sending {
+                connection.set_target_window_size(SHARED_WINDOW + sending * window);
             }
             match connection.poll_accept(cx) {
-                Poll::Ready(Some(Ok((request, respond)))) => {
+                Poll::Ready(Some(Ok((mut request, respond)))) => {
+                    request.extensions_mut().insert(Window(window as usize));
                     let stream = client.new_stream();
                     streams.push(Arc::clone(&stream));
                     running.push(async move {
@@ -103,7 +116,8 @@ async fn exchange(
     for name in [CONNECTION, UPGRADE] {
         head.headers.remove(name);
     }
-    head.headers.insert(DATE, httpdate::fmt_http_date(SystemTime::now()).parse().ok()?);
+    let now = UNIX_EPOCH + Duration::from_millis(stream.context().unix_ms());
+    head.headers.insert(DATE, httpdate::fmt_http_date(now).parse().ok()?);
     let is_empty = body.is_end_stream();
     let output = respond.send_response(Response::from_parts(head, ()), is_empty).ok()?;
     if is_empty { Some(()) } else { send_body(stream.tracker(), body, output).await }

@@ -22,6 +22,10 @@ use crate::limits::{MAX_REQUEST_BODY_BYTES, UNCLAIMED_BYTES};
 #[derive(Clone)]
 pub(super) struct Connection(pub(super) Weak<dyn Evict>);
 
+/// The most bytes of a request's body that HTTP/2 buffers before they are read.
+#[derive(Clone, Copy)]
+pub(super) struct Window(pub(super) usize);
+
 /// The memory of one request.
 pub(super) struct Claims {
     input: Claim,
@@ -44,7 +48,13 @@ impl Claims {
     pub(super) async fn read_body(&mut self, request: Request) -> Result<Request, ApiError> {
         let length = request.body().size_hint();
         let is_short = length.upper().is_some_and(|max| max <= UNCLAIMED_BYTES as u64);
-        if is_short || self.is_safe || is_upload(request.method(), request.uri().path()) {
+        if is_short {
+            return Ok(request);
+        }
+        if self.is_safe || is_upload(request.method(), request.uri().path()) {
+            let window = request.extensions().get().map_or(0, |Window(bytes)| *bytes);
+            let buffered = length.upper().map_or(window, |max| max.min(window as u64) as usize);
+            self.input.resize(buffered).map_err(|_| no_memory())?;
             return Ok(request);
         }
         let (head, body) = request.into_parts();

@@ -60,6 +60,11 @@ impl State {
         self.is_authenticated || self.is_transfer
     }
 
+    /// Whether an authenticated request with a body is being handled.
+    pub(super) fn sends_with_token(self) -> bool {
+        self.is_authenticated && self.has_body && self.current.0 == Phase::Handling
+    }
+
     /// Whether the connection waits for a client that is not entitled.
     pub(super) fn awaits_stranger(self) -> bool {
         match self.current.0 {
