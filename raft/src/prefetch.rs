@@ -10,7 +10,7 @@ use futures_util::TryStreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use roost_storage::log::Log;
 use roost_storage::store::{ColdRead, Store, Upcoming};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::host;
 use crate::log_store::{encode_entry, entry_payload};
@@ -84,16 +84,13 @@ pub(crate) async fn for_entry(
     entry: &Entry,
 ) -> io::Result<()> {
     let (first, next) = (encode_entry(entry), entry.log_id.index() + 1);
-    let list = {
-        let store = Arc::clone(store);
-        move |upcoming: Upcoming| (store.reads_for(&upcoming), upcoming)
-    };
-    let first_round = list.clone();
+    let shared = Arc::clone(store);
     let (mut reads, mut upcoming) = host::run_blocking(move || {
         // An error here is a truncation, or is found again when the entry is applied.
         let later = log.and_then(|log| log.read(next, u64::MAX, LOOKAHEAD_BYTES).ok());
         let entries = std::iter::once(&first).chain(later.iter().flatten());
-        first_round(Upcoming::of(entries.filter_map(entry_payload)))
+        let upcoming = Upcoming::of(entries.filter_map(entry_payload));
+        (read_few(&shared, &upcoming), upcoming)
     })
     .await?;
     for _ in 0..MAX_ROUNDS {
@@ -101,10 +98,30 @@ pub(crate) async fn for_entry(
             break;
         }
         read_all(store, reads).await?;
-        let list = list.clone();
-        (reads, upcoming) = host::run_blocking(move || list(upcoming)).await?;
+        let store = Arc::clone(store);
+        (reads, upcoming) =
+            host::run_blocking(move || (store.reads_for(&upcoming), upcoming)).await?;
     }
     Ok(())
+}
+
+/// Makes the entries' reads on this thread while they are few and fast, since each hand-off wakes two threads. Returns the
+/// next ones.
+fn read_few(store: &Store, upcoming: &Upcoming) -> Vec<ColdRead> {
+    let (began, mut reads) = (Instant::now(), store.reads_for(upcoming));
+    for _ in 0..MAX_ROUNDS {
+        if reads.is_empty() || reads.len() > CACHED_READS {
+            break;
+        }
+        while let Some(read) = reads.pop() {
+            store.prefetch(&read);
+            if began.elapsed() >= CHECK_INTERVAL && !reads.is_empty() {
+                return reads;
+            }
+        }
+        reads = store.reads_for(upcoming);
+    }
+    reads
 }
 
 #[cfg(target_os = "linux")]

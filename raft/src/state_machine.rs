@@ -221,14 +221,19 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(chunk) = chunks.next().await {
             let mut chunk = chunk.into_iter().collect::<io::Result<Chunk>>()?;
             let _step = self.activity.begin();
-            let mut is_cold = self.apply_inline(&mut chunk)? == Pause::Prefetch;
+            let mut pause = self.apply_inline(&mut chunk)?;
             while let Some((entry, _)) = chunk.front() {
+                let (is_cold, left) = (pause == Pause::Prefetch, chunk.len());
                 if is_cold {
                     prefetch::for_entry(self.store(), self.log.clone(), entry).await?;
+                    pause = self.apply_inline(&mut chunk)?;
                 }
-                let machine = self.clone();
-                chunk = self.applier.run(move || machine.apply_on_thread(chunk, is_cold)).await?;
-                is_cold = true;
+                if chunk.len() == left {
+                    let machine = self.clone();
+                    chunk =
+                        self.applier.run(move || machine.apply_on_thread(chunk, is_cold)).await?;
+                    pause = Pause::Prefetch;
+                }
             }
         }
         Ok(())
