@@ -282,29 +282,35 @@ pub(crate) async fn visible(
     others: Vec<UserId>,
 ) -> Result<Vec<UserId>, ErrorBody> {
     let user = user.clone();
-    let seen = service.reads.view(move |view| {
-        let audience = audience_of(view, &user, audience)?;
-        let mut seen = Vec::with_capacity(others.len());
-        for other in others {
-            if view.relation(&other, &user)?.blocks {
-                continue;
-            }
-            let is_contact =
-                || Ok::<_, Fault>(view.relation(&user, &other)?.contact == Contact::Yes);
-            let is_visible = other == user
-                || match audience {
-                    Whom::Anyone => true,
-                    Whom::Shared => is_contact()? || view.shares_by_consent(&user, &other)?,
-                    Whom::Contacts => is_contact()?,
-                    Whom::BackEnd => false,
-                };
-            if is_visible {
-                seen.push(other);
-            }
+    service.reads.view(move |view| visible_in(view, audience, &user, others)).await
+}
+
+/// [`visible`] in one view.
+pub(crate) fn visible_in(
+    view: &View<'_>,
+    audience: Whom,
+    user: &UserId,
+    others: impl IntoIterator<Item = UserId>,
+) -> Result<Vec<UserId>, Fault> {
+    let audience = audience_of(view, user, audience)?;
+    let mut seen = Vec::new();
+    for other in others {
+        if view.relation(&other, user)?.blocks {
+            continue;
         }
-        Ok(seen)
-    });
-    seen.await
+        let is_contact = || Ok::<_, Fault>(view.relation(user, &other)?.contact == Contact::Yes);
+        let is_visible = other == *user
+            || match audience {
+                Whom::Anyone => true,
+                Whom::Shared => is_contact()? || view.shares_by_consent(user, &other)?,
+                Whom::Contacts => is_contact()?,
+                Whom::BackEnd => false,
+            };
+        if is_visible {
+            seen.push(other);
+        }
+    }
+    Ok(seen)
 }
 
 /// Whether a user may read another's profile under this value of `profile_readers`.

@@ -94,11 +94,30 @@ pub(super) async fn run(service: &Service) {
         jobs::tick_after(BATCH_DELAY).await;
         let (sessions, next) = presence.state.lock().withheld.batch(from);
         from = next;
-        for session in sessions {
-            // If the store cannot be read, the next round tries again.
+        // If the store cannot be read, the next round tries again.
+        for session in with_allowed(service, sessions).await.unwrap_or_default() {
             let _ = begin_allowed(service, session).await;
         }
     }
+}
+
+/// The sessions that have an allowed watch. One read finds them all, since there usually are none.
+async fn with_allowed(
+    service: &Service,
+    sessions: Vec<Session>,
+) -> Result<Vec<Session>, ErrorBody> {
+    let policy = active::load(service)?.policies.presence;
+    let found = service.reads.view(move |view| {
+        let mut found = Vec::new();
+        for session in sessions {
+            let users = session.users.iter().cloned();
+            if !policies::visible_in(view, policy, &session.watcher, users)?.is_empty() {
+                found.push(session);
+            }
+        }
+        Ok(found)
+    });
+    found.await
 }
 
 async fn begin_allowed(service: &Service, session: Session) -> Result<(), ErrorBody> {
