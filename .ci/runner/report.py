@@ -74,7 +74,8 @@ def summary(checks: list[Job], executor: Executor) -> None:
             continue
         print(f"FAILED: {_name(job)}: {job.note}")
         if job.seconds:
-            for line in _failures(_output(job, executor))[:12]:
+            output = _output(job, executor)
+            for line in _failures(output)[:12] or output[-18:]:
                 print(f"    {line[:300]}")
             print(f"    Output: {executor.log(job.row).relative_to(executor.root)}")
         if job.seconds and job.row.tier != "tool":
