@@ -26,7 +26,7 @@ from harness.nodes import Node, until
 from harness.wire import Device, Json, frame
 
 from floods import box
-from floods.samples import Samples, head, request_frame, websocket
+from floods.samples import Samples, compressed_frames, head, http2, request_frame, websocket
 from floods.sockets import Streams, after, flood
 
 DISK_MIB = 600
@@ -86,7 +86,8 @@ class Floods:
         """One flood, after which the node must still run within its budget."""
         if not is_over and not re.search(self.options.only, name):
             return
-        successes = flood(self.node.port, count, streams, is_over or after(self.options.seconds))
+        is_over = is_over or after(self.options.seconds)
+        successes = flood(self.node.port, count, streams, is_over, name.startswith("HTTP/2"))
         peak, self.peak_mib = self.peak_mib, 0
         disk = f"{disk_usage_ratio(self.node.data):.0%} of the disk"
         print(f"{name}: {successes} successes, {peak} MiB, {disk}", flush=True)
@@ -117,6 +118,10 @@ class Floods:
     def everything(self, who: str, new_token: Callable[[], str | None]) -> None:
         """Floods each route and each operation."""
         self.unfinished(who, token := new_token())
+        self.run(f"compressed frames {who}", DEVICES, self.session(token, compressed_frames))
+        for target in ("GET", "/openapi.json"), ("POST", "/v1/sign-in"), ("POST", "/v1/files"):
+            streams = partial(lambda target, _: http2(*target, token), target)
+            self.run(f"HTTP/2 {' '.join(target)} {who}", 2 * CONNECTIONS, streams)
         for method, path, route in self.samples.routes():
             requests = partial(self.samples.requests, method, path, route, token)
             streams = partial(lambda requests, _: requests(), requests)

@@ -5,17 +5,20 @@ from __future__ import annotations
 import base64
 import json
 import re
+import zlib
 from collections.abc import Iterator
 from random import Random
 from typing import Any
 from urllib.parse import urlencode
 
+from h2.connection import H2Connection
 from harness.wire import Json, frame
 
 #: Optional fields that make a request costly. Others are drawn now and then.
 COSTLY = {"body", "conversation", "limit", "watch", "data"}
 OPTIONAL_RATE = 0.1
 UPLOAD_BYTES = 4 << 20
+HTTP2_STREAMS = 16
 
 
 class Samples:
@@ -118,6 +121,29 @@ def head(method: str, target: str, token: str | None, length: int) -> bytes:
     ).encode()
 
 
+def http2(method: str, path: str, token: str | None) -> Iterator[bytes]:
+    """An HTTP/2 connection with many requests. Those with a body never finish it."""
+    connection = H2Connection()
+    connection.initiate_connection()
+    pseudo = {":method": method, ":scheme": "https", ":authority": "roost", ":path": path}
+    fields = {"content-type": "application/json", "x-padding": "x" * 7_000}
+    fields |= {"authorization": f"Bearer {token}"} if token else {}
+    for stream in range(1, 2 * HTTP2_STREAMS, 2):
+        connection.send_headers(stream, [*(pseudo | fields).items()], end_stream=method == "GET")
+        if method != "GET":
+            connection.send_data(stream, b" " * (65_535 // HTTP2_STREAMS))
+    yield connection.data_to_send()
+
+
+def compressed_frames() -> Iterator[bytes]:
+    """Short frames that inflate to nearly the largest request, without end."""
+    request = json.dumps({"id": 1, "ping": {}}).encode().ljust((1 << 20) - 100)
+    deflater = zlib.compressobj(wbits=-15)
+    blocks = deflater.compress(request) + deflater.flush(zlib.Z_SYNC_FLUSH)
+    while True:
+        yield frame(0xC1, blocks[:-4])
+
+
 def request_frame(operation: str, fields: object) -> bytes:
     """One request on a WebSocket."""
     return frame(0x81, json.dumps({"id": 1, operation: fields}).encode())
@@ -127,6 +153,7 @@ def websocket(token: str | None, device: int) -> bytes:
     """The start of a WebSocket. With a token, it connects."""
     upgrade = (
         "GET /v1/ws HTTP/1.1\r\nHost: roost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+        "Sec-WebSocket-Extensions: permessage-deflate\r\n"
         f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {base64.b64encode(bytes(16)).decode()}"
     )
     connect = {"token": token, "device": {"id": f"d{device}", "kind": "app"}}
