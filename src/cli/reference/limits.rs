@@ -105,7 +105,7 @@ fn totals() -> String {
         ("Devices of a user", count(roost_storage::devices::MAX_DEVICES_PER_USER), "A further one evicts the least recently used, first among those without a push token"),
         ("Users whose presence one connection watches", count(service::MAX_WATCHED), ""),
         ("Webhooks and push senders", count(roost_storage::webhooks::MAX_WEBHOOKS), ""),
-        ("Incoming webhooks", count(service::MAX_INCOMING_WEBHOOKS), ""),
+        ("Incoming webhooks", count(roost_storage::webhooks::MAX_INCOMING_WEBHOOKS), ""),
         ("Posts of an incoming webhook at a node", format!("{} a minute", service::HOOK_POSTS_PER_MINUTE), "HTTP 429, with `Retry-After`"),
         ("Text that it posts at a node", format!("{} a day", bytes(service::HOOK_BYTES_PER_DAY as usize)), "HTTP 429, with `Retry-After`"),
         ("Legal holds", count(roost_storage::legal_holds::MAX_LEGAL_HOLDS), ""),

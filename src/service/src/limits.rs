@@ -37,8 +37,6 @@ pub const DEVICE_LINKS_PER_MINUTE: u32 = 10;
 pub const MAX_INVITEES: usize = 1_000;
 /// The conversations that one request gives a guest.
 pub const MAX_GUEST_CONVERSATIONS: usize = 100;
-/// Incoming webhooks of a cluster.
-pub const MAX_INCOMING_WEBHOOKS: usize = 1_000;
 /// Posts to one incoming webhook per minute, at each node. All may come at once.
 pub const HOOK_POSTS_PER_MINUTE: u32 = 60;
 /// The bytes of text that one incoming webhook posts per day, at each node.

@@ -21,6 +21,7 @@ use crate::profiles::before_change;
 use crate::settings::MAX_SETTINGS;
 use crate::store::apply::check_len;
 use crate::users::delete::check_not_deleted;
+use crate::webhooks::MAX_INCOMING_WEBHOOKS;
 use crate::{Fault, codec, files, notifications, settings, version};
 
 /// The subject of a metadata record. The subject must exist, and its records are deleted with it.
@@ -168,6 +169,13 @@ pub(crate) fn set_value(
         | MetadataKey::WebhookBacklog(id) => {
             let existing = tx.ledger.state.feed.settings_of(id);
             existing.ok_or(Rejection::NotFound("webhook".to_owned()))?;
+        }
+        MetadataKey::IncomingWebhook(_) if value.is_some() => {
+            let prefix = keys::all_of(Kind::IncomingWebhook);
+            let all = tx.metadata_after(prefix, &[], MAX_INCOMING_WEBHOOKS)?;
+            let key = keys::metadata(&about);
+            let others = all.iter().filter(|(other, _)| *other != key).count();
+            check_size("incoming webhooks", others + 1, MAX_INCOMING_WEBHOOKS)?;
         }
         MetadataKey::Queues | MetadataKey::Oldest | MetadataKey::IncomingWebhook(_) => {}
         // Referring to a user creates it.

@@ -10,3 +10,5 @@ pub const MAX_WEBHOOK_SECRETS: usize = 4;
 pub const MAX_WEBHOOK_KINDS: usize = 32;
 /// The number of time steps in which the feed removes old events.
 pub const FEED_MARKS: usize = 32;
+/// Maximum incoming webhooks of a cluster.
+pub const MAX_INCOMING_WEBHOOKS: usize = 1_000;

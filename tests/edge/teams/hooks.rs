@@ -2,7 +2,7 @@
 
 use futures_util::future::{join_all, ready};
 use futures_util::{StreamExt as _, stream};
-use roost_service::limits::MAX_INCOMING_WEBHOOKS;
+use roost_storage::webhooks::MAX_INCOMING_WEBHOOKS;
 use serde_json::json;
 
 use super::{Person, column, start};
@@ -80,7 +80,7 @@ async fn concurrent_requests_do_not_pass_the_limit_of_incoming_webhooks() {
     assert!(attempts.all(ready).await);
     let created = join_all((0..8).map(create)).await.into_iter().filter(|it| *it).count();
     let listed = node.admin_request("GET", "/v1/incoming-webhooks", None).await;
-    assert!(created <= 1);
-    assert_eq!(listed["webhooks"].as_array().unwrap().len(), MAX_INCOMING_WEBHOOKS - 1 + created);
+    assert_eq!(created, 1);
+    assert_eq!(listed["webhooks"].as_array().unwrap().len(), MAX_INCOMING_WEBHOOKS);
     node.node.shutdown().await;
 }

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 
 use crate::convert::conversation_id;
 use crate::errors::{bad_request, error, field, submit_error};
-use crate::limits::{MAX_INCOMING_WEBHOOKS, check_count, check_text};
+use crate::limits::check_text;
 use crate::policies::rates::{Allowance, Allowances};
 use crate::profiles::stored::encode_profile;
 use crate::requests::backend::unique_key;
@@ -96,7 +96,7 @@ impl Service {
     /// Creates an incoming webhook with its bot. `default_url` applies if no address for sign-ins is configured.
     pub async fn create_incoming_webhook(
         &self,
-        by: &Admin,
+        _: &Admin,
         request: NewIncomingWebhook,
         default_url: String,
     ) -> Result<IncomingWebhook, ErrorBody> {
@@ -106,7 +106,7 @@ impl Service {
         if !roost_search::is_visible_name(name) {
             return Err(bad_request("`name` is empty"));
         }
-        self.check_incoming_count(1).await?;
+        self.read_barrier().await?;
         let record = self.reads.read_inline(|view| view.conversation(&conversation))?;
         let Some(record) = record.filter(|_| !conversation.is_direct()) else {
             return Err(error(ErrorCode::NotFound, "group or channel not found"));
@@ -118,15 +118,11 @@ impl Service {
         let stored =
             Stored { conversation, created_at_ms: self.unix_ms(), secret_hash: hash(&secret) };
         let profile = encode_profile(&build!(Profile { name: Some(name.into()) }));
+        // First, since the limit may refuse it. Nobody knows the secret before the bot exists.
+        self.commit(metadata_command(MetadataKey::IncomingWebhook(hook), Some(&stored))?).await?;
         self.commit(Command::SetKind { user: bot.clone(), kind: Some(UserKind::Bot) }).await?;
         self.commit(Command::SetMetadata { about: MetadataKey::User(bot), value: Some(profile) })
             .await?;
-        self.commit(metadata_command(MetadataKey::IncomingWebhook(hook), Some(&stored))?).await?;
-        // Others may have been created meanwhile.
-        if let Err(why) = self.check_incoming_count(0).await {
-            self.revoke_incoming_webhook(by, &id).await?;
-            return Err(why);
-        }
         let base = active::load(self)?.sign_in_url.clone().unwrap_or(default_url);
         Ok(IncomingWebhook {
             url: Some(base + &HOOK_PATH.fill([&format!("{id}.{secret}")])),
@@ -136,12 +132,6 @@ impl Service {
             name: name.to_owned(),
             created_at_ms: stored.created_at_ms,
         })
-    }
-
-    async fn check_incoming_count(&self, new: usize) -> Result<(), ErrorBody> {
-        self.read_barrier().await?;
-        let count = self.reads.view(|view| Ok(view.incoming_webhooks(None, usize::MAX)?.len()));
-        check_count("incoming webhooks", count.await? + new, MAX_INCOMING_WEBHOOKS)
     }
 
     /// Revokes an incoming webhook. Its messages keep their name.
