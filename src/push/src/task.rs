@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use roost_cluster::{SubmitError, Wait, jobs};
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
-use roost_storage::model::{UserId, WebhookId};
+use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
 use roost_storage::webhooks::Webhook;
 use tokio::task::{Id, JoinSet};
@@ -229,9 +229,7 @@ impl Task<'_> {
         }
         if self.queue.ready() < MAX_READY_DEVICES.0 {
             let (scanner, from) = (scanner.clone(), self.read.small.clone());
-            let events = (reads.queue_bounds(&UserId::feed())?.tail + 1).saturating_sub(from.seq);
-            let scanned =
-                reads.look_up(events, move |view| scanner.small(view, from.clone())).await?;
+            let scanned = reads.view(move |view| scanner.small(view, from)).await?;
             self.read.small = self.take(scanned).await;
         }
         if self.read.large.seq <= self.last_large && self.queue.ready() < MAX_READY_DEVICES.1 {

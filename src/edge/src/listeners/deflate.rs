@@ -1,7 +1,7 @@
 //! WebSocket compression (RFC 7692).
 //!
-//! Each message is compressed by itself in both directions. So a connection keeps no state, each thread has one coder, and
-//! no message's length reveals anything about another's text.
+//! Each message is compressed by itself in both directions. So a connection keeps no state, and each thread has one coder.
+//! Only the items of one page share a dictionary, never a token and a text.
 
 use std::cell::RefCell;
 

@@ -89,9 +89,7 @@ impl Session {
             && !items.is_empty()
         {
             out.push(Action::CountPushed(items.len()));
-            // A busy node would compress the newest messages once for each of their readers.
-            let is_live = self.busy && items.last().is_some_and(|last| last.seq == tail);
-            let packing = if is_live { Packing::Plain } else { Packing::Compressible };
+            let packing = self.packing(items.last().is_some_and(|last| last.seq == tail));
             self.numbers.show_items(&mut items, &mut tail);
             self.push_items(build!(ItemsPush { items, tail, applied, mark }), packing, out);
         }
@@ -102,12 +100,13 @@ impl Session {
         let seqs = bounds.tail + 1 - count as u64..=bounds.tail;
         if self.advance((bounds.head, bounds.tail), seqs, applied, out) {
             out.push(Action::CountPushed(count));
-            self.send_bytes(
-                frame,
-                if self.busy { Packing::Plain } else { Packing::Compressible },
-                out,
-            );
+            self.send_bytes(frame, self.packing(true), out);
         }
+    }
+
+    /// A busy node would compress the newest messages once for each of their readers.
+    fn packing(&self, is_newest: bool) -> Packing {
+        if self.busy && is_newest { Packing::Plain } else { Packing::Compressible }
     }
 
     /// Moves the window past a page; returns whether that may be pushed.
