@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::command::{Command, Condition, Rejection, Reply};
+use crate::command::{Command, Condition, Ground, Rejection, Reply};
 use crate::members::MAX_MEMBERS_PER_COMMAND;
 use crate::members::rights::Rights as _;
 use crate::model::SettingId;
@@ -10,6 +10,7 @@ use crate::store::apply::check_size;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
+use crate::users::access::cache_revocations;
 use crate::{Fault, store, version};
 
 /// Maximum settings that a cluster's nodes share.
@@ -34,7 +35,7 @@ pub(crate) fn apply_if(
 }
 
 /// Refuses unless the condition holds now, after the earlier commands of the same entry.
-fn check_condition(tx: &Tx<'_>, condition: &Condition) -> Result<(), Refusal> {
+fn check_condition(tx: &mut Tx<'_>, condition: &Condition) -> Result<(), Refusal> {
     let state = &tx.ledger.state;
     let holds = match condition {
         Condition::Settings(version) => state.settings_version == *version,
@@ -47,7 +48,11 @@ fn check_condition(tx: &Tx<'_>, condition: &Condition) -> Result<(), Refusal> {
             state.require(condition.version())?;
             check_size("grounds", grounds.len(), MAX_MEMBERS_PER_COMMAND)?;
             grounds.iter().try_fold(true, |all, ground| {
-                tx.holds(user, ground, tx.now_ms()).map(|holds| all && holds)
+                let holds = tx.holds(user, ground, tx.now_ms())?;
+                if let (true, Ground::Unchanged { revocations, .. }) = (holds, ground) {
+                    cache_revocations(tx, user, Some(*revocations));
+                }
+                Ok::<_, Fault>(all && holds)
             })?
         }
     };

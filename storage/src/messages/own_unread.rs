@@ -21,19 +21,41 @@ const REMOVED_PER_RECORD: usize = 2;
 
 type Member<'a> = (&'a UserId, &'a ConversationId);
 
-/// Lists the message `seq`, unless the read position `read` can move past it. Returns whether it did.
+/// The records that an earlier send of this generation found absent, so that the next ones skip their lookups.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct KnownAbsent {
+    unread_mark: bool,
+    list: bool,
+}
+
+/// Call when a member's preferences change.
+pub(crate) fn forget_absence(tx: &mut Tx<'_>, user: usize, id: &ConversationId) {
+    if let Some(slot) = tx.hot.active.membership_slot(user, id) {
+        tx.write(|to| to.active.set_known_absent(slot, KnownAbsent::default()));
+    }
+}
+
+/// Lists the message `seq`, unless the read position of the membership in `slot` can move past it. Returns whether it did.
 pub(super) fn record(
     tx: &mut Tx<'_>,
     (user, id): Member<'_>,
-    read: u64,
+    slot: u32,
     seq: u64,
 ) -> Result<bool, Fault> {
+    let Some(read) = tx.hot.active.membership(slot).map(|it| it.read) else { return Ok(false) };
+    let known = tx.hot.active.known_absent(slot);
+    let unread_at = if known.unread_mark { None } else { tx.preferences(id, user)?.unread_at };
+    let old = if known.list { None } else { tx.metadata_at(&keys::own_unread(user, id))? };
     let is_unbounded = !tx.before(version::SAFE_DEFAULTS);
-    if read + 1 >= seq && !(is_unbounded && tx.preferences(id, user)?.is_marked_unread(read)) {
+    let is_listed = read + 1 < seq || is_unbounded && unread_at == Some(read);
+    let absent =
+        KnownAbsent { unread_mark: unread_at.is_none(), list: old.is_none() && !is_listed };
+    if absent != known {
+        tx.write(|to| to.active.set_known_absent(slot, absent));
+    }
+    if !is_listed {
         return Ok(false);
     }
-    let key = keys::own_unread(user, id);
-    let old = tx.metadata_at(&key)?;
     let mut own: Vec<u64> = old.as_ref().map_or(Ok(Vec::new()), |it| metadata::read(WHAT, it))?;
     own.retain(|seq| *seq > read);
     own.push(seq);
@@ -44,6 +66,7 @@ pub(super) fn record(
         let newest = own.split_off(own.len() - kept);
         move_out(tx, (user, id), read, &std::mem::replace(&mut own, newest))?;
     }
+    let key = keys::own_unread(user, id);
     tx.write(|to| to.set_metadata(key, old.as_ref(), Some(codec::encode(&own).into())));
     Ok(true)
 }
@@ -69,12 +92,16 @@ fn move_out(
     Ok(())
 }
 
-/// Looks up what [`record`] needs, in a dry run.
-pub(crate) fn look_up(tx: &Tx<'_>, (user, id): Member<'_>) {
-    let _ = tx.preferences(id, user);
+/// Looks up what [`record`] needs, in a dry run. `slot` is that of a known sender's membership.
+pub(crate) fn look_up(tx: &Tx<'_>, (user, id): Member<'_>, slot: Option<u32>) {
+    let known = slot.map(|slot| tx.hot.active.known_absent(slot)).unwrap_or_default();
+    if !known.unread_mark {
+        let _ = tx.preferences(id, user);
+    }
     let kept = tx.thresholds().own_unread_per_record;
     // The list's encoding has a version and then its length.
-    if let Ok(Some(own)) = tx.metadata_at(&keys::own_unread(user, id))
+    if !known.list
+        && let Ok(Some(own)) = tx.metadata_at(&keys::own_unread(user, id))
         && own.get(1).is_some_and(|len| usize::from(*len) + 1 >= 2 * kept)
     {
         let _ = tx.metadata_after(keys::older_own_unread_in(user, id), &[], REMOVED_PER_RECORD);

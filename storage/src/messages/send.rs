@@ -267,9 +267,8 @@ pub(crate) fn send(
     expiry::index(tx, &conversation, &message)?;
     mentions::record(tx, &conversation, &message)?;
     let keeps_unread = content.keeps_unread || !tx.before(version::SAFE_DEFAULTS);
-    let read = member.and_then(|it| Some(tx.hot.active.membership(it.membership)?.read));
-    let keeps_read_position = match read.filter(|_| keeps_unread) {
-        Some(read) => own_unread::record(tx, (sender, &conversation), read, seq)?,
+    let keeps_read_position = match member.filter(|_| keeps_unread) {
+        Some(member) => own_unread::record(tx, (sender, &conversation), member.membership, seq)?,
         None => false,
     };
     if let Some(index_entries) = threads::IndexEntries::of(&message) {

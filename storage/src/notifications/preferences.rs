@@ -6,6 +6,7 @@ use super::query::PreferenceLookup as _;
 use crate::command::Reply;
 use crate::conversations::ConversationChange;
 use crate::members::rights::{Action, permit};
+use crate::messages::own_unread;
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
 use crate::receipts::read::Audience;
@@ -104,6 +105,8 @@ fn set(
     }
     let value = (*preferences != Preferences::default()).then_some(preferences);
     metadata::put_value(tx, keys::preferences(conversation, user), value)?;
+    let slot = tx.user_slot(user)?;
+    own_unread::forget_absence(tx, slot, conversation);
     notify(tx, user, conversation)
 }
 

@@ -33,6 +33,7 @@ use crate::devices::DeviceRecord;
 use crate::members::MembershipRecord;
 use crate::members::set::MemberSet;
 use crate::messages::endings::EndingBlock;
+use crate::messages::own_unread::KnownAbsent;
 use crate::messages::{Change, Message, MessageDetails};
 use crate::model::{ConversationId, DeviceId, UserId};
 use crate::queues::runs::Span;
@@ -203,7 +204,7 @@ pub(crate) struct Generation {
     /// The keys of the users and conversations that were created in this generation, for lists in their order.
     pub(crate) created: BTreeSet<Vec<u8>>,
     /// Memberships, `None` for one that ended; user entries hold indexes into this list.
-    memberships: Vec<Option<MembershipRecord>>,
+    memberships: Vec<(Option<MembershipRecord>, KnownAbsent)>,
     pub(crate) dedup: Window,
     /// The slot of the feed's owner, once a batch needed it; none without a feed.
     pub(crate) feed: Option<usize>,
@@ -248,6 +249,8 @@ pub(crate) struct UserEntry {
     /// Its `tail` is that of the written part of the queue.
     pub(crate) record: UserRecord,
     pub(crate) subscriptions: Subscriptions,
+    /// A copy of the user's number of revocations, once a write has checked it.
+    pub(crate) revocations: Option<u64>,
     /// Whether the running batch changed the record; its hash is then out of the digest.
     pub(super) touched: bool,
     /// Whether the running batch appended to the queue.
@@ -345,6 +348,7 @@ impl Generation {
             hash: digest::id(id.as_str()),
             record,
             subscriptions,
+            revocations: None,
             touched: false,
             grew: false,
             first: record.tail + 1,
@@ -359,12 +363,21 @@ impl Generation {
 
     /// A membership by its slot; `None` if it has ended.
     pub(crate) fn membership(&self, slot: u32) -> Option<&MembershipRecord> {
-        self.memberships[slot as usize].as_ref()
+        self.memberships[slot as usize].0.as_ref()
     }
 
     /// A membership by its slot, to be changed.
     pub(super) fn membership_mut(&mut self, slot: u32) -> Option<&mut MembershipRecord> {
-        self.memberships[slot as usize].as_mut()
+        self.memberships[slot as usize].0.as_mut()
+    }
+
+    /// What a membership's sends need not look up.
+    pub(crate) fn known_absent(&self, slot: u32) -> KnownAbsent {
+        self.memberships[slot as usize].1
+    }
+
+    pub(crate) fn set_known_absent(&mut self, slot: u32, absent: KnownAbsent) {
+        self.memberships[slot as usize].1 = absent;
     }
 
     /// The slot of a loaded user's membership.
@@ -385,12 +398,12 @@ impl Generation {
     ) -> u32 {
         match self.users[user].memberships.entry(conversation.clone()) {
             Entry::Occupied(existing) => {
-                self.memberships[*existing.get() as usize] = record;
+                self.memberships[*existing.get() as usize] = (record, KnownAbsent::default());
                 *existing.get()
             }
             Entry::Vacant(new) => {
                 let slot_index = slot(self.memberships.len());
-                self.memberships.push(record);
+                self.memberships.push((record, KnownAbsent::default()));
                 self.bytes += TREE_RECORD_BYTES + conversation.as_str().len();
                 *new.insert(slot_index)
             }

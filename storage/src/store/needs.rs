@@ -76,11 +76,11 @@ fn message(
         let _ = users::delete::is_any_being_deleted(tx);
     }
     let peer = if let Target::User(peer) = target { Some(peer) } else { None };
-    let is_loaded = tx
+    let loaded = tx
         .known_sender(sender, first_id)
-        .is_some_and(|(_, role, _)| role != Role::Muted && tx.ledger.is_deleting == Some(false));
+        .filter(|(_, role, _)| *role != Role::Muted && tx.ledger.is_deleting == Some(false));
     let mut id = first_id.clone();
-    if !is_loaded {
+    if loaded.is_none() {
         first_send(tx, sender, &id, peer);
         if let Some(peer) = peer {
             id = direct_id(tx, id, [sender, peer])?;
@@ -96,7 +96,7 @@ fn message(
         let _ = tx.mute_reason(&id, ConversationKind::Direct, sender, at_ms);
     }
     if sending.keeps_unread || !tx.before(version::SAFE_DEFAULTS) {
-        messages::own_unread::look_up(tx, (sender, &id));
+        messages::own_unread::look_up(tx, (sender, &id), loaded.map(|(.., slot)| slot.membership));
     }
     if sending.extras.is_none() && sending.ttl_ms.is_none() && !id.is_direct() {
         return Ok(());

@@ -131,7 +131,12 @@ pub(crate) trait AccessLookup: Metadata {
     }
 
     fn revocations(&self, user: &UserId) -> Result<u64, Fault> {
-        self.decoded_or_default("a user's number of revocations", &keys::revocations(user))
+        match self.in_hot(|hot| hot.active.users.get(user)?.revocations) {
+            Some(count) => Ok(count),
+            None => {
+                self.decoded_or_default("a user's number of revocations", &keys::revocations(user))
+            }
+        }
     }
 }
 
@@ -224,10 +229,19 @@ pub(crate) fn count_change(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> 
         tx.ledger.state.settings_version += 1;
     } else {
         let count = tx.revocations(user)? + 1;
+        cache_revocations(tx, user, None);
         metadata::put_value(tx, keys::revocations(user), Some(&count))?;
     }
     tx.publish_access_change(user);
     Ok(())
+}
+
+/// Sets the copy of a loaded user's number of revocations, which each of its writes checks.
+pub(crate) fn cache_revocations(tx: &mut Tx<'_>, user: &UserId, count: Option<u64>) {
+    let entry = tx.hot.active.users.get_full(user);
+    if let Some((slot, ..)) = entry.filter(|(.., entry)| entry.revocations != count) {
+        tx.write(|to| to.active.users[slot].revocations = count);
+    }
 }
 
 pub(super) fn put(tx: &mut Tx<'_>, user: &UserId, access: Access) -> Result<(), Fault> {
