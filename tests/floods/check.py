@@ -36,6 +36,8 @@ DEVICES, CONNECTIONS, MANY_CONNECTIONS = 64, 100, 1_500
 BYTES_PER_DAY = 1 << 50
 #: The longest time from a send to its arrival, in seconds.
 MAX_DELAY_S = 60
+#: A long response, a body without a token, and an upload.
+HTTP2_ROUTES = ("GET", "/openapi.json"), ("POST", "/v1/sign-in"), ("POST", "/v1/files")
 
 
 class Floods:
@@ -119,9 +121,9 @@ class Floods:
         """Floods each route and each operation."""
         self.unfinished(who, token := new_token())
         self.run(f"compressed frames {who}", DEVICES, self.session(token, compressed_frames))
-        for target in ("GET", "/openapi.json"), ("POST", "/v1/sign-in"), ("POST", "/v1/files"):
-            streams = partial(lambda target, _: http2(*target, token), target)
-            self.run(f"HTTP/2 {' '.join(target)} {who}", 2 * CONNECTIONS, streams)
+        for method, path in HTTP2_ROUTES:
+            streams = partial(lambda start, _: start(), partial(http2, method, path, token))
+            self.run(f"HTTP/2 {method} {path} {who}", 2 * CONNECTIONS, streams)
         for method, path, route in self.samples.routes():
             requests = partial(self.samples.requests, method, path, route, token)
             streams = partial(lambda requests, _: requests(), requests)
