@@ -83,13 +83,19 @@ class Floods:
         return self.node.token(user)
 
     def run(
-        self, name: str, count: int, streams: Streams, is_over: Callable[[], bool] | None = None
+        self,
+        name: str,
+        count: int,
+        streams: Streams,
+        is_over: Callable[[], bool] | None = None,
+        *,
+        is_http2: bool = False,
     ) -> None:
         """One flood, after which the node must still run within its budget."""
         if not is_over and not re.search(self.options.only, name):
             return
         is_over = is_over or after(self.options.seconds)
-        successes = flood(self.node.port, count, streams, is_over, name.startswith("HTTP/2"))
+        successes = flood(self.node.port, count, streams, is_over, is_http2)
         peak, self.peak_mib = self.peak_mib, 0
         disk = f"{disk_usage_ratio(self.node.data):.0%} of the disk"
         print(f"{name}: {successes} successes, {peak} MiB, {disk}", flush=True)
@@ -123,7 +129,7 @@ class Floods:
         self.run(f"compressed frames {who}", DEVICES, self.session(token, compressed_frames))
         for method, path in HTTP2_ROUTES:
             streams = partial(lambda start, _: start(), partial(http2, method, path, token))
-            self.run(f"HTTP/2 {method} {path} {who}", 2 * CONNECTIONS, streams)
+            self.run(f"HTTP/2 {method} {path} {who}", 2 * CONNECTIONS, streams, is_http2=True)
         for method, path, route in self.samples.routes():
             requests = partial(self.samples.requests, method, path, route, token)
             streams = partial(lambda requests, _: requests(), requests)
