@@ -13,7 +13,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Manage the cluster",
-        &["node", "join", "upgrade", "keys", "health", "wait", "check", "recover"],
+        &["node", "join", "site", "upgrade", "keys", "health", "wait", "check", "recover"],
     ),
     ("Test", &["prove", "bench", "replay"]),
     ("Get help", &["manual", "completion"]),

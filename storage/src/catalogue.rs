@@ -165,6 +165,8 @@ pub mod version {
     pub const USER_KINDS: u32 = SAFE_DEFAULTS;
     /// A default retention, and legal holds.
     pub const COMPLIANCE: u32 = SAFE_DEFAULTS;
+    /// A cluster can be a hub or a site.
+    pub const SITES: u32 = SAFE_DEFAULTS;
 
     /// The previous release's version. Below it, a node replays, votes and replicates, but serves no client, and the leader
     /// proposes only an activation. So only `apply` needs to know older versions.
@@ -312,6 +314,20 @@ pub(crate) enum Kind {
     PreservedFile = 184,
     PreservedCount = 185,
     PreservedSweep = 186,
+    Place = 190,
+    MessageCopy = 191,
+    Site = 192,
+    SitePerson = 193,
+    SiteOutcome = 194,
+    AccountChange = 195,
+    HubLink = 196,
+    LocalPerson = 197,
+    Outbox = 198,
+    Unconfirmed = 199,
+    Refused = 200,
+    Holding = 201,
+    HubStay = 202,
+    Want = 203,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

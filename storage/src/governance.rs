@@ -321,6 +321,16 @@ pub(crate) fn set_shared(
     metadata::put_value(tx, keys::controls(id), Some(&new).filter(|it| **it != Governed::default()))
 }
 
+/// Replaces a conversation's controls with those of its hub.
+pub(crate) fn replace_controls(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    controls: Controls,
+) -> Result<(), Fault> {
+    let new = Governed { controls, label: None };
+    metadata::put_value(tx, keys::controls(id), Some(&new).filter(|it| **it != Governed::default()))
+}
+
 pub(crate) fn set_label(
     tx: &mut Tx<'_>,
     id: &ConversationId,

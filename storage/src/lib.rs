@@ -52,6 +52,7 @@ pub mod settings;
 pub mod wechat;
 pub mod streams;
 pub mod imports;
+pub mod sites;
 pub mod replay;
 
 pub use catalogue::version;

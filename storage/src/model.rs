@@ -8,7 +8,9 @@ mod id;
 pub use roost_storage_base::model::LogPosition;
 use serde::{Deserialize, Serialize};
 
-pub use self::id::{ClientId, ConversationId, DeviceId, InvalidId, SettingId, UserId, WebhookId};
+pub use self::id::{
+    ClientId, ConversationId, DeviceId, InvalidId, SettingId, SiteId, UserId, WebhookId,
+};
 
 /// One Raft group with its own log, state and queues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -58,14 +58,31 @@ pub(crate) fn react(
     text: CompactString,
     on: bool,
 ) -> Result<Reply, Refusal> {
-    check_size("bytes of the reaction", text.len(), MAX_REACTION_BYTES)?;
-    if text.is_empty() {
-        return Err(Rejection::BadRequest("a reaction is a text".to_owned()).into());
-    }
+    check_text(&text)?;
     let MessageRef { conversation, seq } = at;
     let (head, _) = permit(tx, Some(user), &conversation, Action::React)?;
     check_visible(tx, Some(user), (&conversation, &head), seq)?;
     let old = require_visible_message(tx, &conversation, &head, seq)?;
+    store(tx, (user, &conversation), &old, (text, on), true)
+}
+
+pub(crate) fn check_text(text: &str) -> Result<(), Rejection> {
+    check_size("bytes of the reaction", text.len(), MAX_REACTION_BYTES)?;
+    if text.is_empty() {
+        return Err(Rejection::BadRequest("a reaction is a text".to_owned()));
+    }
+    Ok(())
+}
+
+/// Adds or removes an authorized reaction to a message that is shown. Unless it `notifies`, no queue gets an item.
+pub(crate) fn store(
+    tx: &mut Tx<'_>,
+    (user, conversation): (&UserId, &ConversationId),
+    old: &Message,
+    (text, on): (CompactString, bool),
+    notifies: bool,
+) -> Result<Reply, Refusal> {
+    let seq = old.seq;
     let mut new = old.clone();
     let reactions = &mut new.more.get_or_insert_default().reactions;
     let index = match reactions.iter().position(|reaction| reaction.text == text) {
@@ -74,13 +91,13 @@ pub(crate) fn react(
         None => {
             check_size("different reactions", reactions.len() + 1, MAX_REACTIONS)?;
             if !tx.before(version::PERMISSIONS) {
-                count_new_reaction(tx, keys::introduced(&conversation, seq, user))?;
+                count_new_reaction(tx, keys::introduced(conversation, seq, user))?;
             }
             reactions.push(Reaction { text, count: 0 });
             reactions.len() - 1
         }
     };
-    let key = keys::reaction(&conversation, seq, user);
+    let key = keys::reaction(conversation, seq, user);
     let old_mask = reaction_mask(tx, &key)?;
     let bit = 1 << index;
     if (old_mask & bit != 0) == on {
@@ -89,23 +106,26 @@ pub(crate) fn react(
     let count = &mut reactions[index].count;
     *count = if on { *count + 1 } else { count.saturating_sub(1) };
     if *count == 0 {
-        unused::record(tx, &conversation, seq)?;
+        unused::record(tx, conversation, seq)?;
     }
     let new_mask = old_mask ^ bit;
     metadata::put(tx, key, (new_mask != 0).then(|| codec::encode(&new_mask).into()))?;
-    let conversation_slot = tx.conversation_slot(&conversation)?;
+    let conversation_slot = tx.conversation_slot(conversation)?;
     let user_slot = tx.user_slot(user)?;
     let notifies_all = tx.load_member_set(conversation_slot)? <= MAX_MEMBERS_TOLD_OF_REACTIONS;
     let recipients = if notifies_all {
         tx.load_members(conversation_slot)?;
         Vec::new()
-    } else if *user != old.sender && tx.membership(&old.sender, &conversation)?.is_some() {
+    } else if *user != old.sender && tx.membership(&old.sender, conversation)?.is_some() {
         vec![user_slot, tx.user_slot(&old.sender)?]
     } else {
         vec![user_slot]
     };
     tx.write(|to| {
-        to.replace(conversation_slot, &old, new);
+        to.replace(conversation_slot, old, new);
+        if !notifies {
+            return;
+        }
         let content = HotContent::Reaction {
             conversation: slot(conversation_slot),
             user: slot(user_slot),
@@ -138,6 +158,29 @@ fn texts(message: &Message, mask: ReactionMask) -> Vec<CompactString> {
     own.map(|(_, reaction)| reaction.text.clone()).collect()
 }
 
+/// Which of a message's reactions are this user's.
+pub(crate) fn texts_of(
+    store: &impl Metadata,
+    user: &UserId,
+    conversation: &ConversationId,
+    message: &Message,
+) -> Result<Vec<CompactString>, Fault> {
+    if message.more.as_ref().is_none_or(|more| more.reactions.is_empty()) {
+        return Ok(Vec::new());
+    }
+    Ok(texts(message, reaction_mask(store, &keys::reaction(conversation, message.seq, user))?))
+}
+
+/// All who react to a message.
+pub(crate) fn users(
+    store: &impl Metadata,
+    id: &ConversationId,
+    message: &Message,
+) -> Result<Vec<UserId>, Fault> {
+    let all = store.records_by_user(&keys::reactions(id, message.seq), None, usize::MAX)?;
+    Ok(all.into_iter().map(|(user, _)| user).collect())
+}
+
 /// Removes the reaction records of a message that loses its content.
 pub(crate) fn forget(
     tx: &mut Tx<'_>,
@@ -161,11 +204,7 @@ impl View<'_> {
         conversation: &ConversationId,
         message: &Message,
     ) -> Result<Vec<CompactString>, Fault> {
-        if message.more.as_ref().is_none_or(|more| more.reactions.is_empty()) {
-            return Ok(Vec::new());
-        }
-        let mask = reaction_mask(self, &keys::reaction(conversation, message.seq, user))?;
-        Ok(texts(message, mask))
+        texts_of(self, user, conversation, message)
     }
 
     /// A page of a message's reactions, by user ID after `after`, and whether more follow.

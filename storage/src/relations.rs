@@ -166,6 +166,33 @@ pub(crate) fn relate_and_notify(
     Ok(Reply::Done)
 }
 
+/// Replaces one side of a relation with what a hub has.
+pub(crate) fn replace(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    other: &UserId,
+    new: &Relation,
+) -> Result<(), Fault> {
+    let old = tx.relation(user, other)?;
+    if old == *new {
+        return Ok(());
+    }
+    let slots = [tx.user_slot(user)?, tx.user_slot(other)?];
+    if new.blocks != old.blocks {
+        metadata::put_value(tx, keys::blocked_by(other, user), new.blocks.then_some(&true))?;
+    }
+    users::traces::set(tx, other, &Trace::Remarked(user.clone()), new.remark.is_some())?;
+    put(tx, user, other, new)?;
+    tx.write(|to| {
+        to.enqueue(slots[0], HotContent::Relation { user: slot(slots[0]), other: slot(slots[1]) });
+        to.emit(Effect::Parted { user: user.clone() });
+        if new.blocks && !old.blocks {
+            to.emit(Effect::Barred { user: other.clone(), by: user.clone() });
+        }
+    });
+    Ok(())
+}
+
 /// Sends or accepts a contact request.
 fn request_contact(
     own: &mut Relation,

@@ -102,6 +102,7 @@ impl IndexEntries {
 pub(crate) fn check_requested(extras: &Extras) -> Result<(), Rejection> {
     if extras.replies == Replies::default()
         && extras.alerts.is_empty()
+        && extras.origin.is_none()
         && matches!(extras.progress, Progress::Whole | Progress::Streaming)
     {
         return Ok(());

@@ -29,7 +29,8 @@ enum Level {
 #[rustfmt::skip]
 const ROUTES: &[(Level, &str, &str)] = &[
     (Level::Anybody, "", "websocket beginSession logout downloadSignedFile webPushKey verifyWeChatUrl receiveWeChatCallback \
-        postToIncomingWebhook readSignInOptions startSignIn signIn authority join healthz readyz metrics openapi"),
+        postToIncomingWebhook readSignInOptions startSignIn signIn authority join hubAuthority admitSite exchangeWithSite \
+        healthz readyz metrics openapi"),
     (Level::User, "", "createPhoneLink showDev killNode findPeople renewSignIn listOwnDevices inviteOwnDevice signOutOwnDevice"),
     (Level::User, "read", "listFiles* downloadFile* signFileUrls* showFileUsage"),
     (Level::User, "send", "uploadFile createUpload overrideUploadMethod cancelUpload showUpload continueUpload"),
@@ -57,7 +58,8 @@ const ROUTES: &[(Level, &str, &str)] = &[
         revokeLogoutKeys showPreset showUsage getVerdict acceptClock setSignIn readSignIn removeSignIn invitePeople \
         cancelInvitations releaseUser listInvitations readPeopleList endSession \
         setGuest endGuest listIncomingWebhooks createIncomingWebhook revokeIncomingWebhook showDefaultRetention setDefaultRetention \
-        tryDefaultRetention listHolds holdUser liftUserHold holdConversation liftConversationHold exportPreserved listAllConversationsOfUser"),
+        tryDefaultRetention listHolds holdUser liftUserHold holdConversation liftConversationHold exportPreserved listAllConversationsOfUser \
+        listSites inviteSite addSitePeople removeSitePeople resumeSite revokeSite forgetSite joinHub listRefusedWrites"),
 ];
 
 /// Whether a user can call the route with this `operationId`.
@@ -155,6 +157,13 @@ async fn every_route_admits_exactly_the_callers_of_its_row() {
                 let response = request.send().await.unwrap();
                 (response.status().as_u16(), response.text().await.unwrap())
             };
+            // Only a site's credential opens it.
+            if id == "exchangeWithSite" {
+                for token in ["", "garbage", &node.admin(), &"A".repeat(43)] {
+                    assert_eq!(call(token).await.0, 401, "{id}");
+                }
+                continue;
+            }
             for token in ["", "garbage", &expired, &revoked] {
                 let (status, text) = call(token).await;
                 assert_eq!(status == 401, level > Level::Anybody, "{id}: {status} {text}");

@@ -169,6 +169,18 @@ response! {
         cache_valid: flag_if_set,
         /// On request: what the backlog up to `tail` concerns. Absent if that is too much to list.
         changes: optional(Box<BacklogChanges>),
+        /// Present if this cluster is a site.
+        site: optional(Box<SiteProgress>),
+    }
+}
+
+response! {
+    /// How far a site has sent its people's writes to its hub.
+    pub struct SiteProgress {
+        /// The site's name.
+        name: id,
+        /// A message without `origin` has not left the site if its `at_ms` is later than this.
+        relayed_to_ms: number,
     }
 }
 
@@ -225,5 +237,7 @@ response! {
     pub struct Pong {
         /// The node's clock, in milliseconds since the Unix epoch.
         server_time_ms: number,
+        /// Present if this cluster is a site.
+        site: optional(Box<SiteProgress>),
     }
 }

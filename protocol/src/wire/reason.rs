@@ -43,6 +43,8 @@ reasons! {
     Archived = "archived";
     /// The user, or one whom the request names, is a guest.
     Guest = "guest";
+    /// This cluster is a site, and only its hub does that.
+    NeedsHub = "needs_hub";
     /// The streamed message was stopped.
     ReplyStopped = "reply_stopped";
     /// Another writer has restarted the streamed message.

@@ -47,4 +47,8 @@ pub struct ErasureStatus {
     #[serde(default)]
     #[schema(required)]
     pub preserved: u64,
+    /// At a hub: its sites, which hold copies.
+    #[serde(default)]
+    #[schema(required)]
+    pub sites: Vec<crate::sites::SiteErasure>,
 }

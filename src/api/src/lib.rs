@@ -39,6 +39,7 @@ pub mod webhooks;
 pub mod incoming;
 pub mod push;
 pub mod wechat;
+pub mod sites;
 mod latency;
 mod warning;
 

@@ -90,4 +90,8 @@ pub struct Holds {
     pub holds: Vec<Hold>,
     /// The deleted messages and earlier versions that they keep.
     pub preserved: u64,
+    /// The sites that no hold covers. What is edited or recalled there before it reaches the hub is not kept.
+    #[serde(default)]
+    #[schema(required)]
+    pub missed_sites: Vec<String>,
 }

@@ -48,7 +48,7 @@ pub struct Finding {
     pub severity: Severity,
     /// The nodes that it concerns; none if it concerns the whole cluster. Run `next` on the first one's machine.
     pub nodes: Vec<u64>,
-    /// The job, push sender, WeChat bridge or webhook that it concerns.
+    /// The job, push sender, WeChat bridge, webhook or site that it concerns.
     #[schema(required)]
     pub name: Option<String>,
     /// What is wrong.

@@ -14,7 +14,7 @@ pub struct Warning {
     pub action: String,
     /// Whether something already fails because of it.
     pub unhealthy: bool,
-    /// The name of the push sender, WeChat bridge or webhook that it is about.
+    /// The name of the push sender, WeChat bridge, webhook or site that it is about.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
@@ -22,6 +22,10 @@ pub struct Warning {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub node: Option<u64>,
+    /// The arguments of the `roost` command to run next, if they depend on more than the code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub next: Option<String>,
 }
 
 impl Warning {
@@ -34,6 +38,7 @@ impl Warning {
             unhealthy,
             name: None,
             node: None,
+            next: None,
         }
     }
 }

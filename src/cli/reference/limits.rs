@@ -109,6 +109,8 @@ fn totals() -> String {
         ("Posts of an incoming webhook at a node", format!("{} a minute", service::HOOK_POSTS_PER_MINUTE), "HTTP 429, with `Retry-After`"),
         ("Text that it posts at a node", format!("{} a day", bytes(service::HOOK_BYTES_PER_DAY as usize)), "HTTP 429, with `Retry-After`"),
         ("Legal holds", count(roost_storage::legal_holds::MAX_LEGAL_HOLDS), ""),
+        ("Sites of a hub", count(roost_storage::sites::MAX_SITES), "Revoked ones count until they are forgotten"),
+        ("People of a site", count(roost_storage::sites::MAX_SITE_PEOPLE), ""),
         ("WeChat accounts", count(service::MAX_WECHAT_ACCOUNTS), ""),
         ("Notifications that a push sender retries", count(service::MAX_PUSH_RETRIES), "The oldest are dropped"),
         ("Minutes for which it retries one", count((service::MAX_PUSH_AGE_MS / 60_000) as usize), "It is dropped"),

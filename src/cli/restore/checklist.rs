@@ -13,7 +13,7 @@ pub(in crate::cli) fn lines(has_paused: bool) -> Vec<&'static str> {
     if has_paused {
         lines.push(
             "  5. Resume what is paused: `roost backup schedule paused=no`, `roost webhook set`, `roost push resume`, \
-             `roost wechat resume`.",
+             `roost wechat resume`, `roost site resume`.",
         );
     }
     lines

@@ -12,6 +12,7 @@ use roost_push::PushSenders;
 use roost_schedule::ScheduledBackups;
 use roost_service::Core;
 use roost_sign_in::SignIn;
+use roost_sites::Sites;
 use roost_storage::Fault;
 use roost_storage::files::bucket::Destination;
 use roost_storage::model::{DeviceId, UserId};
@@ -24,6 +25,7 @@ pub(crate) struct Features {
     pub(crate) senders: Arc<PushSenders>,
     pub(crate) backups: Arc<ScheduledBackups>,
     pub(crate) sign_in: Arc<SignIn>,
+    pub(crate) sites: Arc<Sites>,
 }
 
 impl Features {
@@ -34,6 +36,7 @@ impl Features {
             senders: PushSenders::new(Arc::clone(core)),
             backups: ScheduledBackups::new(Arc::clone(core)),
             sign_in: SignIn::new(Arc::clone(core)),
+            sites: Sites::new(Arc::clone(core)),
         });
         core.serve_with(Arc::<Self>::downgrade(&features));
         features
@@ -78,7 +81,11 @@ impl roost_service::Features for Features {
         self.backups.schedule_health()
     }
 
+    fn follow_settings(&self) {
+        self.sites.follow();
+    }
+
     fn warnings(&self) -> Vec<roost_api::Warning> {
-        self.backups.warnings()
+        [self.backups.warnings(), self.sites.warnings()].concat()
     }
 }

@@ -113,6 +113,8 @@ pub struct Profile {
     pub has_system_proxy: bool,
     /// Whether a host's addresses are tried in random order.
     pub is_shuffled: bool,
+    /// If set, only these authorities are trusted, and for any host name.
+    pub pinned: Option<Vec<Certificate>>,
     /// Customizes the client builder. A proxy added here takes precedence.
     pub adapt: Box<dyn Fn(ClientBuilder) -> ClientBuilder + Send + Sync>,
 }
@@ -127,6 +129,7 @@ impl Profile {
             may_bypass_proxy: false,
             has_system_proxy: false,
             is_shuffled: false,
+            pinned: None,
             adapt,
         }
     }
@@ -203,9 +206,13 @@ impl Client {
         if let Some(pool) = newest.clone().filter(|_| kind != Pool::Replaced) {
             return Ok(pool);
         }
-        let http = builder()
-            .tls_certs_merge(public_roots())
-            .tls_certs_merge(network.authorities.iter().cloned())
+        let http = match profile.pinned.clone() {
+            Some(only) => builder().tls_certs_merge(only).tls_danger_accept_invalid_hostnames(true),
+            None => builder()
+                .tls_certs_merge(public_roots())
+                .tls_certs_merge(network.authorities.clone()),
+        };
+        let http = http
             .redirect(redirect::Policy::none())
             .connect_timeout(profile.stall.min(Duration::from_secs(10)))
             .user_agent(concat!("roost/", env!("CARGO_PKG_VERSION")));
@@ -274,7 +281,19 @@ impl Client {
     /// # Errors
     /// Why there is no response.
     pub async fn send(&self, request: RequestBuilder) -> Result<Response, Error> {
-        self.send_over(Pool::Current, request).await
+        self.send_waiting(request, Duration::ZERO).await
+    }
+
+    /// [`Self::send`], where the response may begin so much later, as that of a long poll does.
+    ///
+    /// # Errors
+    /// Why there is no response.
+    pub async fn send_waiting(
+        &self,
+        request: RequestBuilder,
+        extra_time: Duration,
+    ) -> Result<Response, Error> {
+        self.send_over(Pool::Current, request, extra_time).await
     }
 
     /// Makes a request, and repeats it over a new connection if its own fails: a server or a NAT router may have
@@ -284,12 +303,19 @@ impl Client {
     /// Why there is no response.
     pub async fn send_repeatable(&self, request: RequestBuilder) -> Result<Response, Error> {
         match (request.try_clone(), self.send(request).await) {
-            (Some(second), Err(Error::Connection(_))) => self.send_over(Pool::Empty, second).await,
+            (Some(second), Err(Error::Connection(_))) => {
+                self.send_over(Pool::Empty, second, Duration::ZERO).await
+            }
             (_, first) => first,
         }
     }
 
-    async fn send_over(&self, kind: Pool, request: RequestBuilder) -> Result<Response, Error> {
+    async fn send_over(
+        &self,
+        kind: Pool,
+        request: RequestBuilder,
+        extra_time: Duration,
+    ) -> Result<Response, Error> {
         let mut request = request.build()?;
         let host = self.host(request.url()).await?;
         let pool =
@@ -308,6 +334,7 @@ impl Client {
         let doublings = self.doublings.load(Relaxed).min(4);
         let buffered = Duration::from_secs(len as u64 / MIN_BYTES_PER_SECOND);
         let limit = stall.saturating_mul(1 << doublings).min(stall.saturating_add(buffered));
+        let limit = limit.saturating_add(extra_time);
         let (mut sent, stall_guard) = (pin!(pool.execute(request)), StallGuard(&host));
         let head = loop {
             tokio::select! {

@@ -85,6 +85,7 @@ fn rejected(rejection: &Rejection) -> ErrorBody {
         Cause::Archived => Reason::Archived,
         Cause::Guest => Reason::Guest,
         Cause::OverQuota => Reason::OverQuota,
+        Cause::NeedsHub => Reason::NeedsHub,
     });
     ErrorBody { reason, ..error(code, rejection.to_string()) }
 }

@@ -56,6 +56,9 @@ pub trait Features: Send + Sync {
     /// The health of the scheduled backups, if there are any.
     fn backup_health(&self) -> Option<BackupHealth>;
 
+    /// Starts what this node's settings now ask for. It is called after each change, and now and then.
+    fn follow_settings(&self);
+
     /// What they have to tell the operator.
     fn warnings(&self) -> Vec<roost_api::Warning>;
 }

@@ -2,7 +2,7 @@
 //!
 //! WebSocket, QUIC and HTTP (in `roost-edge`) and [`bots`] are adapters to [`Service`]. It holds no state that
 //! matters: queues, cursors and conversations are the cluster's, so a client may go to any node at any time.
-//! WeChat, push senders, scheduled backups, sign-in and ACME are crates above it. They reach it through [`Core`], and it asks
+//! WeChat, push senders, scheduled backups, sign-in, ACME and sites are crates above it. They reach it through [`Core`], and it asks
 //! them through [`Features`].
 //!
 //! This crate is internal to the server: its Rust interface changes between releases.
@@ -17,6 +17,7 @@
 //! | [`reads`] | reads the store: fresh enough, and cut to a frame |
 //! | [`hub`] | who is connected, and waking their sessions |
 //! | [`messages`] to [`bots`] | one module for each feature, named as in the protocol and the store |
+//! | [`sites`] | checks what a site relays to its hub |
 //! | [`admin`] | the cluster and its nodes, for administrators |
 //! | [`filter`], [`policies`] | what the application allows |
 //! | [`settings`] | what administrators set for all nodes at once |
@@ -62,6 +63,7 @@ pub mod people;
 mod imports;
 pub mod webhooks;
 mod bots;
+pub mod sites;
 pub mod admin;
 mod filter;
 pub mod policies;

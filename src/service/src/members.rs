@@ -233,12 +233,16 @@ pub(crate) fn role_out(role: roost_storage::members::Role) -> protocol::Role {
     }
 }
 
-pub(crate) fn change_out(change: roost_storage::members::MemberChange) -> protocol::MemberChange {
-    match change {
+/// `None` for a change that only a hub's sites hear of.
+pub(crate) fn change_out(
+    change: roost_storage::members::MemberChange,
+) -> Option<protocol::MemberChange> {
+    Some(match change {
+        roost_storage::members::MemberChange::Role => return None,
         roost_storage::members::MemberChange::Joined => protocol::MemberChange::Joined,
         roost_storage::members::MemberChange::Left => protocol::MemberChange::Left,
         roost_storage::members::MemberChange::Removed => protocol::MemberChange::Removed,
-    }
+    })
 }
 
 /// One member, for clients.

@@ -33,7 +33,8 @@ pub(crate) fn start(service: &Arc<Service>) {
 async fn follow(service: &Service) {
     let mut is_done = true;
     while jobs::tick_after(if is_done { POLL_INTERVAL } else { FAST_POLL_INTERVAL }).await {
-        is_done = active::load(service).is_ok() && signers::follow(service).await;
+        let has_features = service.features().map(|it| it.follow_settings()).is_ok();
+        is_done = active::load(service).is_ok() && signers::follow(service).await && has_features;
     }
 }
 

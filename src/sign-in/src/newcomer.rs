@@ -108,7 +108,10 @@ pub(super) async fn set_name(service: &SignIn, user: &UserId, name: &str) -> Res
         .rev()
         .find_map(|end| name.get(..end))
         .unwrap_or_default();
-    if profile.name.replace(name.into()).as_deref() != Some(name) {
+    // A site's names are its hub's.
+    if profile.name.replace(name.into()).as_deref() != Some(name)
+        && service.site_progress().is_none()
+    {
         service.as_user(user.clone(), profile).await?;
     }
     Ok(())

@@ -5,6 +5,7 @@
 //!   cluster.toml   the nodes' addresses, for the other commands
 //!   keys/          shared by all nodes
 //!   node-1/ …      a data folder each
+//!   ship/          with `--site`: a second such folder
 //! ```
 //!
 //! The supervisor holds the writing end of every node's stdin. A node stops when that pipe ends, so
@@ -27,7 +28,7 @@ use roost_config::{
 };
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, Semaphore, mpsc, watch};
 
 use super::folder::{CLUSTER_FILE, Description, NODE_FILE, NodeEntry};
 use super::open::invite;
@@ -38,6 +39,7 @@ use crate::output::data_flag;
 use keeper::{Controls, Event, await_predecessor, supervise};
 
 mod keeper;
+mod site;
 
 /// The line that a `roost dev` node prints once it is ready.
 pub const READY: &str = "ready";
@@ -56,10 +58,11 @@ const PORT_STEP: u16 = 10;
 /// above its client port. Ctrl-C stops all nodes; the next start reuses the data. Other `roost serve` settings come
 /// from environment variables and roost.toml, except node IDs, addresses and keys, which this command chooses. Search
 /// is on, unless `roost search disable` has turned it off.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(after_help = "\
 Examples:
   roost dev --nodes 3
+  roost dev --site
   roost dev --nodes 5 --port 8000 --data /tmp/five")]
 pub struct Dev {
     /// The number of nodes [default: as many as the data directory has, else 3]
@@ -68,6 +71,9 @@ pub struct Dev {
     /// The first node's client port [default: the one recorded in the data directory, else 7070]
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
+    /// Also run a site of one node at --port + 100, with a link to this cluster that Enter or SIGUSR1 cuts and restores
+    #[arg(long, conflicts_with = "metrics_listen")]
+    site: bool,
     /// The directory for keys and data [default: from the configuration file, else ./roost-data]
     #[arg(long, env = "ROOST_DATA", value_name = "DIR", value_parser = path_parser())]
     data: Option<PathBuf>,
@@ -100,7 +106,37 @@ struct Cluster {
 impl Dev {
     /// Runs the cluster until a signal stops it.
     pub async fn run(self) -> anyhow::Result<()> {
-        self.resolve_settings()?.run().await
+        let cluster = self.resolve_settings()?;
+        let description = cluster.prepare()?;
+        if !cluster.settings.site {
+            return cluster
+                .run(&description, async || cluster.print_welcome(&description).await)
+                .await;
+        }
+        let port = first_port(&description).context("the cluster has no node")?;
+        let site_port = port.saturating_add(site::SITE_PORT_OFFSET);
+        let settings = Self {
+            nodes: Some(1),
+            port: Some(site_port),
+            metrics_listen: None,
+            site: false,
+            ..cluster.settings.clone()
+        };
+        let site =
+            Cluster { settings, data: cluster.data.join(site::NAME), log: cluster.log.clone() };
+        let (of_site, ready) = (site.prepare()?, Semaphore::new(0));
+        let both = async {
+            let count = async || ready.add_permits(1);
+            tokio::try_join!(cluster.run(&description, count), site.run(&of_site, count)).map(drop)
+        };
+        let link = async {
+            let _both = ready.acquire_many(2).await?;
+            site::run(&cluster.data, port).await
+        };
+        tokio::select! {
+            result = both => result,
+            result = link => result,
+        }
     }
 
     /// Merges the file's cluster-wide settings, and reports the others.
@@ -134,8 +170,7 @@ impl Dev {
 }
 
 impl Cluster {
-    async fn run(self) -> anyhow::Result<()> {
-        let description = self.prepare()?;
+    async fn run(&self, description: &Description, on_ready: impl AsyncFn()) -> anyhow::Result<()> {
         let _lock = self.lock()?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
@@ -143,7 +178,7 @@ impl Cluster {
         let (events, mut received) = mpsc::channel(16);
         let mut kills = BTreeMap::new();
         for node in &description.nodes {
-            let command = self.node_command(node, &description)?;
+            let command = self.node_command(node, description)?;
             let controls = Controls { stop: stopped.clone(), kill: Arc::new(Notify::new()) };
             kills.insert(node.id, Arc::clone(&controls.kill));
             let (id, events) = (node.id, events.clone());
@@ -159,12 +194,13 @@ impl Cluster {
         let mut failure = None;
         while keepers > 0 {
             tokio::select! {
-                _ = interrupt.recv(), if !*stop.borrow() => begin_stop(&stop),
-                _ = terminate.recv(), if !*stop.borrow() => begin_stop(&stop),
+                _ = interrupt.recv(), if !*stop.borrow() => self.begin_stop(&stop),
+                _ = terminate.recv(), if !*stop.borrow() => self.begin_stop(&stop),
                 event = received.recv() => match event {
                     Some(Event::Ready(node)) => {
                         if waiting.remove(&node) && waiting.is_empty() {
-                            self.print_welcome(&description).await;
+                            self.enable_search().await;
+                            on_ready().await;
                         }
                     }
                     // A node that is already down must not be killed after its restart.
@@ -186,6 +222,14 @@ impl Cluster {
             Some(failure) => bail!(failure),
             None => Ok(()),
         }
+    }
+
+    fn begin_stop(&self, stop: &watch::Sender<bool>) {
+        // With a site, that says it for both.
+        if !self.settings.site {
+            announce!("Stopping …");
+        }
+        stop.send_replace(true);
     }
 
     /// Creates the data directory and its keys, or validates an existing one.
@@ -218,8 +262,8 @@ impl Cluster {
                 "{folder} holds a cluster of {count} nodes; start it with --nodes {count}, {hint}"
             );
         }
-        let first = found.nodes.first().and_then(|node| node.client.parse::<SocketAddr>().ok());
-        let port = first.with_context(|| format!("{folder}/{CLUSTER_FILE} names no node"))?.port();
+        let port =
+            first_port(&found).with_context(|| format!("{folder}/{CLUSTER_FILE} names no node"))?;
         if self.settings.port.is_some_and(|requested| requested != port) {
             bail!("{folder} holds a cluster on port {port}; start it with --port {port}, {hint}");
         }
@@ -289,12 +333,13 @@ impl Cluster {
         Ok(command)
     }
 
-    async fn print_welcome(&self, description: &Description) {
-        let folders = Folders { data: Some(self.data.clone()), keys: Some(self.data.join("keys")) };
-        let target = Target { folders, addr: Vec::new(), token: None };
-        if let Err(why) = async { enable_by_default(&target.api()?).await }.await {
+    async fn enable_search(&self) {
+        if let Err(why) = async { enable_by_default(&target_of(&self.data).api()?).await }.await {
             note!("cannot turn search on: {why:#}");
         }
+    }
+
+    async fn print_welcome(&self, description: &Description) {
         announce!("A cluster of {} is ready:", description.nodes.len());
         for node in &description.nodes {
             announce!(
@@ -338,13 +383,17 @@ fn describe(nodes: u16, port: u16) -> anyhow::Result<Description> {
     Ok(Description { keys: "keys".into(), nodes: nodes.collect::<anyhow::Result<_>>()? })
 }
 
-fn folder_of(data: &Path, node: u64) -> PathBuf {
-    data.join(format!("node-{node}"))
+fn first_port(description: &Description) -> Option<u16> {
+    Some(description.nodes.first()?.client.parse::<SocketAddr>().ok()?.port())
 }
 
-fn begin_stop(stop: &watch::Sender<bool>) {
-    announce!("Stopping …");
-    stop.send_replace(true);
+fn target_of(data: &Path) -> Target {
+    let folders = Folders { data: Some(data.to_owned()), keys: Some(data.join("keys")) };
+    Target { folders, addr: Vec::new(), token: None }
+}
+
+fn folder_of(data: &Path, node: u64) -> PathBuf {
+    data.join(format!("node-{node}"))
 }
 
 #[cfg(test)]
@@ -355,6 +404,7 @@ mod tests {
         let (nodes, port, data) = (nodes.into(), port.into(), data.into());
         let settings = Dev {
             metrics_listen: None,
+            site: false,
             nodes,
             port,
             data: None,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use reqwest::Method;
 use roost_api::erasure::{ERASURE_PATH, ErasureSettings, ErasureStatus, WAITING_FOR_SPACE};
+use roost_api::sites::SiteErasure;
 use roost_config::duration;
 use tokio::time::sleep;
 
@@ -23,7 +24,7 @@ const POLLS_WITHOUT_SPACE: u32 = 70;
 ///
 /// Recalled, expired and deleted text is hidden at once. It leaves each node's tables, log, search index and uploaded
 /// files, and the bucket, within the deadline, which is 30 days by default. Backups and open reports keep it. The exit status is 7 if a node does not answer,
-/// is past the deadline, or has no disk space to erase its tables.
+/// is past the deadline, or has no disk space to erase its tables; and at a hub, if a site is past the deadline or was revoked.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -123,6 +124,7 @@ impl Nodes {
             print_statuses(&all);
         }
         problems.extend(all.iter().filter_map(problem));
+        problems.extend(sites(&all).iter().filter_map(site_problem));
         match problems.is_empty() {
             true => Ok(()),
             false => Err(Failure::new(Cause::Unhealthy, problems.join("; ")).into()),
@@ -140,12 +142,34 @@ fn print_statuses(all: &[ErasureStatus]) {
         [it.node.to_string(), it.erased_before_ms.map_or("-".to_owned(), time), state(it)]
     };
     print_table(["node", "erased up to", "state"], all.iter().map(row));
+    for site in sites(all) {
+        say!(
+            "site {} has heard of deletions up to {}",
+            text(&site.name),
+            time(site.heard_before_ms)
+        );
+    }
     if let Some(it) = all.first().filter(|it| it.holds > 0 || it.preserved > 0) {
         say!(
             "legal holds: {}. Deleted messages and earlier versions that they keep, with their files: {}. `roost hold list` names the holds",
             it.holds,
             crate::output::number(it.preserved)
         );
+    }
+}
+
+/// A node whose store is being rebuilt lists none.
+fn sites(all: &[ErasureStatus]) -> &[SiteErasure] {
+    all.iter().map(|status| &status.sites[..]).max_by_key(|sites| sites.len()).unwrap_or_default()
+}
+
+fn site_problem(SiteErasure { name, overdue, revoked, .. }: &SiteErasure) -> Option<String> {
+    match (revoked, overdue) {
+        (true, _) => Some(format!(
+            "site {name} was revoked and keeps its copies; once they are wiped, run `roost site forget {name}`"
+        )),
+        (_, true) => Some(format!("site {name} has not heard of deletions within the deadline")),
+        _ => None,
     }
 }
 

@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use crate::confirm::confirm_deletion;
 use crate::directory::cell;
 use crate::names::{Named, suggest_conversations};
-use crate::output::{json_line, name, note, number, print_table, say, time};
+use crate::output::{json_line, name, note, number, print_table, say, text, time};
 use crate::target::{Inquiry, Target};
 
 /// Keep a person's or a conversation's messages for a legal matter
@@ -101,7 +101,7 @@ impl Subject {
 
     async fn lift(&self, is_confirmed: bool, target: &Target) -> anyhow::Result<()> {
         let api = target.api()?;
-        let Holds { holds, preserved } = api.fetch(Method::GET, HOLDS_PATH).await?;
+        let Holds { holds, preserved, .. } = api.fetch(Method::GET, HOLDS_PATH).await?;
         let exists = holds
             .iter()
             .any(|it| it.user.as_deref().or(it.conversation.as_deref()) == Some(self.id()));
@@ -118,10 +118,23 @@ impl Subject {
     }
 }
 
+fn name_missed_sites(Holds { missed_sites, .. }: &Holds) {
+    if !missed_sites.is_empty() {
+        note!(
+            "holds do not reach these sites, so what is edited or recalled there before it arrives here is not kept: {}",
+            text(&missed_sites.join(", "))
+        );
+    }
+}
+
 impl Hold {
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
-            HoldCommand::Place { subject, note, target } => subject.place(note, &target).await,
+            HoldCommand::Place { subject, note, target } => {
+                subject.place(note, &target).await?;
+                name_missed_sites(&target.api()?.fetch(Method::GET, HOLDS_PATH).await?);
+                Ok(())
+            }
             HoldCommand::Lift { subject, yes, target } => subject.lift(yes, &target).await,
             HoldCommand::List(Inquiry { json, target }) => {
                 let all: Holds = target.api()?.fetch(Method::GET, HOLDS_PATH).await?;
@@ -141,6 +154,7 @@ impl Hold {
                 });
                 print_table(["on", "id", "since", "name", "note"], rows);
                 note!("they keep {} deleted messages and earlier versions", number(all.preserved));
+                name_missed_sites(&all);
                 Ok(())
             }
         }

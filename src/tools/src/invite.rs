@@ -91,7 +91,17 @@ impl Invite {
             return Ok(());
         }
         let people = match &self.csv {
-            Some(path) => self.read_list(&api, path).await?,
+            Some(path) => {
+                let people = read_list(&api, path, self.id_column, self.name_column).await?;
+                let nameless = people.iter().filter(|it| it.name.is_none()).count();
+                if nameless > 0 {
+                    note!(
+                        "note: {nameless} of {} people have no name in the list; --name-column chooses other columns",
+                        people.len()
+                    );
+                }
+                people
+            }
             None => Vec::from_iter(
                 self.user.map(|user| Invitee { user: user.to_string(), name: self.name }),
             ),
@@ -123,38 +133,36 @@ impl Invite {
         made.advice.iter().for_each(|line| note!("note: {}", text(line)));
         Ok(())
     }
+}
 
-    /// The people of a file. It says which columns it has read.
-    async fn read_list(&self, api: &Api, path: &Path) -> anyhow::Result<Vec<Invitee>> {
-        let bytes = roost_config::read_bytes(path)
-            .with_context(|| format!("cannot read {}", path.display()))?;
-        let file = ListFile {
-            csv_base64: STANDARD.encode(bytes),
-            id_column: self.id_column.clone(),
-            name_columns: Some(self.name_column.clone()).filter(|it| !it.is_empty()),
-        };
-        let list: PeopleList = api.submit(Method::POST, LISTS_PATH, &file).await?;
-        if let Some(id) = &list.id_column {
-            let is_ignored = |it: &&String| *it != id && !list.name_columns.contains(it);
-            let (names, ignored) =
-                (quoted(&list.name_columns), quoted(list.headings.iter().filter(is_ignored)));
-            note!("columns: IDs from {}; names from {names}; ignored: {ignored}", quoted([id]));
-        }
-        if let Some(problem) = list.problem {
-            return Err(Failure::new(Cause::Refused, problem.message).into());
-        }
-        if list.disabled > 0 {
-            note!("note: {} disabled accounts and guests are left out", list.disabled);
-        }
-        let nameless = list.people.iter().filter(|it| it.name.is_none()).count();
-        if nameless > 0 {
-            note!(
-                "note: {nameless} of {} people have no name in the list; --name-column chooses other columns",
-                list.people.len()
-            );
-        }
-        Ok(list.people)
+/// The people of a file. It says which columns it has read.
+pub(crate) async fn read_list(
+    api: &Api,
+    path: &Path,
+    id_column: Option<String>,
+    name_columns: Vec<String>,
+) -> anyhow::Result<Vec<Invitee>> {
+    let bytes = roost_config::read_bytes(path)
+        .with_context(|| format!("cannot read {}", path.display()))?;
+    let file = ListFile {
+        csv_base64: STANDARD.encode(bytes),
+        id_column,
+        name_columns: Some(name_columns).filter(|it| !it.is_empty()),
+    };
+    let list: PeopleList = api.submit(Method::POST, LISTS_PATH, &file).await?;
+    if let Some(id) = &list.id_column {
+        let is_ignored = |it: &&String| *it != id && !list.name_columns.contains(it);
+        let (names, ignored) =
+            (quoted(&list.name_columns), quoted(list.headings.iter().filter(is_ignored)));
+        note!("columns: IDs from {}; names from {names}; ignored: {ignored}", quoted([id]));
     }
+    if let Some(problem) = list.problem {
+        return Err(Failure::new(Cause::Refused, problem.message).into());
+    }
+    if list.disabled > 0 {
+        note!("note: {} disabled accounts and guests are left out", list.disabled);
+    }
+    Ok(list.people)
 }
 
 fn quoted<'a>(headings: impl IntoIterator<Item = &'a String>) -> String {

@@ -24,6 +24,7 @@ mod guest;
 pub mod health;
 pub mod history;
 pub mod hold;
+pub mod site;
 pub mod import;
 mod incoming;
 pub mod invitation;

@@ -127,6 +127,14 @@ bugs! {
     BatchOvertakes = "batch-overtakes",
     /// A node that resumes an earlier copy of itself is accepted, since it names a known start.
     ResumedTakenBack = "resumed-taken-back",
+    /// A hub advances a site's position without its write.
+    PositionWithoutWrite = "position-without-write",
+    /// A site applies its hub's state over an unconfirmed change.
+    StateOverUnconfirmed = "state-over-unconfirmed",
+    /// A hub sends a site the changes of conversations that its people may not read.
+    UnfilteredEvent = "unfiltered-event",
+    /// A message's ID has no hash, so a restored place gives one ID to two messages.
+    IdWithoutHash = "id-without-hash",
 }
 
 #[cfg(feature = "planted")]

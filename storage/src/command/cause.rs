@@ -11,6 +11,7 @@ const MUTED: &str = "muted by who runs this conversation";
 const ARCHIVED: &str = "this conversation is archived";
 const GUEST: &str =
     "a guest reaches only the conversations that an administrator has chosen, and their members";
+const NEEDS_HUB: &str = "this site cannot do that; use the hub";
 const BANNED_SUFFIX: &str = " is banned from this conversation";
 const QUOTA_PREFIX: &str = "`size`: this user's files take ";
 
@@ -29,6 +30,8 @@ pub enum Cause {
     Guest,
     /// The file does not fit in its owner's quota.
     OverQuota,
+    /// This cluster is a site, and only its hub does that.
+    NeedsHub,
 }
 
 impl Rejection {
@@ -48,6 +51,10 @@ impl Rejection {
         Self::Forbidden(GUEST.to_owned())
     }
 
+    pub(crate) fn needs_hub() -> Self {
+        Self::Forbidden(NEEDS_HUB.to_owned())
+    }
+
     pub(crate) fn banned(user: &UserId) -> Self {
         Self::Forbidden(format!("{user}{BANNED_SUFFIX}"))
     }
@@ -63,6 +70,7 @@ impl Rejection {
             Self::Forbidden(why) if why == MUTED => Some(Cause::Muted),
             Self::Forbidden(why) if why == ARCHIVED => Some(Cause::Archived),
             Self::Forbidden(why) if why == GUEST => Some(Cause::Guest),
+            Self::Forbidden(why) if why == NEEDS_HUB => Some(Cause::NeedsHub),
             Self::Forbidden(why) if why.ends_with(BANNED_SUFFIX) => Some(Cause::Banned),
             Self::TooLarge(why) if why.starts_with(QUOTA_PREFIX) => Some(Cause::OverQuota),
             _ => None,

@@ -16,7 +16,7 @@ pub(crate) use crate::messages::revise::{self, MessageRef};
 pub(crate) use crate::messages::{
     Amendment, PostRequest, Revision, StreamingEnd, Target, VersionedEdit, edit, send,
 };
-pub(crate) use crate::model::{ClientId, ConversationId, DeviceId, UserId, WebhookId};
+pub(crate) use crate::model::{ClientId, ConversationId, DeviceId, SiteId, UserId, WebhookId};
 pub(crate) use crate::notifications::{PreferencesUpdate, preferences, tokens};
 pub(crate) use crate::receipts::{self, read};
 pub(crate) use crate::relations::{self, RelationUpdate};
@@ -24,6 +24,7 @@ pub(crate) use crate::reports::{self, MessageReport, Reported};
 pub(crate) use crate::retention::{
     self, DefaultRetention, EvictStep, Retention, eviction, expiry, release, trim,
 };
+pub(crate) use crate::sites::{self, SiteChange};
 pub(crate) use crate::store::apply::{self, restored};
 pub(crate) use crate::store::dedup::{revision_fingerprint, send_fingerprint};
 pub(crate) use crate::store::tx::{Refusal, Tx};

@@ -447,4 +447,24 @@ commands! {
         version: COMPLIANCE, reach: Users(GARBAGE_PER_ENTRY), adds: false,
         apply: legal_holds::copies::sweep(tx),
     }
+    /// Changes one of a hub's sites.
+    94 Site { site: SiteId, change: Box<SiteChange> } => {
+        version: SITES, reach: Users(0), adds: false,
+        apply: sites::registry::change(tx, &site, *change),
+    }
+    /// Internal: decides a site's next request at its hub.
+    95 FromSite(relayed: Box<sites::Relayed>) => {
+        version: SITES, reach: relayed.reach(), adds: true,
+        apply: sites::relayed::apply(tx, *relayed),
+    }
+    /// Makes this cluster a site, or gives it a new credential.
+    96 JoinHub(link: Box<sites::Link>) => {
+        version: SITES, reach: Users(0), adds: false,
+        apply: sites::link::join(tx, *link),
+    }
+    /// Internal: applies an item at a site. It is rejected as `Changed` unless the link is at this step.
+    97 FromHub { step: u64, item: Box<sites::Item> } => {
+        version: SITES, reach: item.reach(), adds: item.adds(),
+        apply: sites::link::apply(tx, step, *item),
+    }
 }

@@ -1,5 +1,7 @@
 //! Command handlers that create direct conversations, groups and channels.
 
+use xxhash_rust::xxh3::xxh3_64;
+
 use super::delete::delete;
 use super::direct::Direct as _;
 use super::keys::Names;
@@ -22,6 +24,7 @@ use crate::relations::{check_not_blocked, with_blocks};
 use crate::retention::default;
 use crate::retention::release::check_member_count;
 use crate::retention::{Released, Retention};
+use crate::sites::Place;
 use crate::store::apply::check_len;
 use crate::store::apply::check_size;
 use crate::store::apply::restored::next_number;
@@ -33,7 +36,7 @@ use crate::store::{dedup, metadata};
 use crate::users::delete::check_not_deleted;
 use crate::users::kind::check_no_guest;
 use crate::users::query::DeletionLookup as _;
-use crate::{Fault, Gather as _, files, version};
+use crate::{Fault, Gather as _, codec, files, version};
 
 /// A conversation request that has passed stateless validation.
 pub(crate) struct NewConversation {
@@ -301,7 +304,7 @@ fn check_governance(
 }
 
 /// Finds or creates a direct conversation, and reports whether it existed.
-fn find_or_create_direct(
+pub(crate) fn find_or_create_direct(
     tx: &mut Tx<'_>,
     owner: &UserId,
     request: NewConversation,
@@ -341,7 +344,17 @@ pub(crate) fn direct_id(
 }
 
 fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> Result<ConversationId, Fault> {
-    Ok(ConversationId::assigned(kind, tx.shard, next_number(tx)?))
+    let number = next_number(tx)?;
+    Ok(match (&tx.ledger.relayed_id, &tx.ledger.place) {
+        (Some(id), _) => id.clone(),
+        // No two sites, and no copies of one, must assign the same.
+        (None, Some(Place::Site(name))) => {
+            let epoch = tx.ledger.state.mark().map(|mark| mark.epoch);
+            let hash = xxh3_64(&codec::encode(&(name, epoch, number, tx.now_ms())));
+            ConversationId::of_site(kind, tx.shard, hash)
+        }
+        _ => ConversationId::assigned(kind, tx.shard, number),
+    })
 }
 
 /// Creates a conversation with the next ID, and notifies its members.

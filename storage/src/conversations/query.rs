@@ -52,7 +52,7 @@ pub struct ConversationSummary {
 }
 
 /// Reads a conversation's description, for handlers and queries.
-pub(super) trait DescriptionLookup: Metadata {
+pub(crate) trait DescriptionLookup: Metadata {
     /// A conversation's description, apart from its name.
     fn card(&self, conversation: &ConversationId) -> Result<Card, Fault> {
         self.decoded_or_default("a conversation's card", &keys::card(conversation))

@@ -44,6 +44,10 @@ statuses! {
     ExportStatus::Omitted("webhooks and bots") => [
         BotReplies, WebhookOptions, WebhookDrops, WebhookBacklog, IncomingWebhook;
     ]
+    ExportStatus::Omitted("sites, and a site's link to its hub") => [
+        Place, MessageCopy, Site, SitePerson, SiteOutcome, AccountChange, HubLink, LocalPerson, Outbox, Unconfirmed,
+        Refused, Holding, HubStay, Want;
+    ]
     ExportStatus::Omitted("invitations") => [
         Invitations, BindingsSince;
     ]

@@ -21,6 +21,7 @@ use crate::queues::spans::HotContent;
 use crate::relations::check_not_blocked;
 use crate::replay::MAX_MEMBERS_WITHOUT_STREAMS;
 use crate::retention::release::check_member_count;
+use crate::sites::Place;
 use crate::store::apply::check_size;
 use crate::store::hot::slot;
 use crate::store::lookup::Lookup as _;
@@ -30,7 +31,7 @@ use crate::streams::read::StreamLookup as _;
 use crate::users::access::AccessLookup as _;
 use crate::users::delete::check_not_deleted;
 use crate::users::kind::check_no_guest;
-use crate::{Fault, streams, version};
+use crate::{Fault, sites, streams, version};
 
 pub(crate) fn add(
     tx: &mut Tx<'_>,
@@ -257,10 +258,9 @@ pub(crate) fn remove_members(
     for user in departing {
         let previous_departure =
             if now.is_some() { tx.departure(user, conversation)? } else { None };
-        if tx
-            .membership(user, conversation)?
-            .is_some_and(|membership| membership.role == Role::Owner)
-        {
+        let is_owner = tx.membership(user, conversation)?.is_some_and(|it| it.role == Role::Owner);
+        // A site hears from its hub who the next one is.
+        if is_owner && !matches!(tx.ledger.place, Some(Place::Site(_))) {
             next_owner = self::next_owner(tx, conversation, departing)?;
         }
         stays::leave(tx, conversation, user)?;
@@ -286,6 +286,7 @@ pub(crate) fn remove_members(
             to.set_role(slot, (&id, user), Role::Owner);
         }
     });
+    sites::record_departures(tx);
     Ok(())
 }
 

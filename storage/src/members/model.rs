@@ -59,6 +59,8 @@ pub enum MemberChange {
     Left,
     /// Somebody else removed the user.
     Removed,
+    /// The member's role or mute changed. Only in a hub's feed, for its sites.
+    Role,
 }
 
 /// The range of messages during which a user was a member.

@@ -21,6 +21,7 @@ use crate::messages::{Extras, Message, Progress};
 use crate::model::{ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::relations::{Contact, RelationLookup as _};
+use crate::sites::Place;
 use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata;
@@ -30,6 +31,10 @@ use crate::users::query::DeletionLookup as _;
 use crate::{Fault, version};
 
 pub(crate) use self::actions::Action;
+
+/// The actions that need no hub.
+const AT_SITES: [&str; 7] =
+    ["write", "edit", "recall", "recall_others", "react", "clear", "mention_all"];
 
 /// The time and version under which an action is authorized.
 #[derive(Debug, Clone, Copy)]
@@ -418,7 +423,9 @@ impl View<'_> {
             ("set_terms", may(Action::SetTerms)),
             ("mention_all", may(Action::Write) && may(Action::MentionAll) && !id.is_direct()),
         ];
-        Ok(all.into_iter().filter_map(|(name, is_allowed)| is_allowed.then_some(name)).collect())
+        let is_site = matches!(self.place()?, Place::Site(_));
+        let allowed = all.into_iter().filter_map(|(name, is_allowed)| is_allowed.then_some(name));
+        Ok(allowed.filter(|name| !is_site || AT_SITES.contains(name)).collect())
     }
 
     /// Why a user may not send a message to a conversation at this time, in milliseconds since the Unix epoch; `None`

@@ -89,5 +89,6 @@ pub(crate) fn forget_member(
         governance::set_label(tx, conversation, user, "")?;
     }
     super::consent::forget(tx, conversation, user)?;
+    crate::sites::forget_stay(tx, conversation, user)?;
     metadata::put(tx, messages::keys::mentions(user, conversation), None)
 }

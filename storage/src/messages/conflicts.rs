@@ -30,7 +30,7 @@ pub(super) fn versions(
 }
 
 /// Records which fields an edit changes.
-pub(super) fn record(
+pub(crate) fn record(
     tx: &mut Tx<'_>,
     id: &ConversationId,
     old: &Message,

@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::files::{Attachment, FileRef, Files};
 use crate::model::UserId;
 use crate::reactions::Reaction;
+use crate::sites::Origin;
 use crate::{codec, version};
 
 /// A message's optional fields.
@@ -31,6 +32,8 @@ pub struct Extras {
     pub mention_all: bool,
     /// In a quiet thread, the members who take part, the latest first. Only the store sets this.
     pub alerts: Vec<UserId>,
+    /// Set in a copy from a hub or a site. Only the store sets this.
+    pub origin: Option<Box<Origin>>,
 }
 
 impl Extras {
@@ -48,7 +51,7 @@ impl Extras {
 
     /// The state machine version that this value needs.
     pub(crate) fn version(&self) -> u32 {
-        if self.alerts_others() {
+        if self.alerts_others() || self.origin.is_some() {
             version::CHANNELS
         } else if self.is_extended() {
             version::THREADS
@@ -91,7 +94,7 @@ pub enum Progress {
 
 /// The last field of encoded [`Extras`]. Encoding is positional, so newer fields are added as variants here.
 #[derive(Serialize, Deserialize)]
-enum EncodedTail<R, A, F, U> {
+enum EncodedTail<R, A, F, U, O> {
     Normal,
     Silent,
     System,
@@ -100,6 +103,8 @@ enum EncodedTail<R, A, F, U> {
     Extended(Tone, F, Option<u64>, Replies, Progress),
     /// Adds `mention_all` and `alerts`.
     Alerting(Tone, F, Option<u64>, Replies, Progress, bool, U),
+    /// Adds `origin`.
+    Copied(Tone, F, Option<u64>, Replies, Progress, bool, U, O),
 }
 
 impl Serialize for Extras {
@@ -107,19 +112,27 @@ impl Serialize for Extras {
         let extended = || {
             EncodedTail::Extended(self.tone, &self.files, self.thread, self.replies, self.progress)
         };
+        let Self { thread, replies, progress, mention_all, .. } = *self;
         let tail = match (&self.files, self.tone) {
-            (files, tone) if self.alerts_others() => {
-                let Self { thread, replies, progress, mention_all, .. } = *self;
-                EncodedTail::Alerting(
-                    tone,
-                    files,
-                    thread,
-                    replies,
-                    progress,
-                    mention_all,
-                    &self.alerts,
-                )
-            }
+            (files, tone) if let Some(origin) = &self.origin => EncodedTail::Copied(
+                tone,
+                files,
+                thread,
+                replies,
+                progress,
+                mention_all,
+                &self.alerts,
+                origin,
+            ),
+            (files, tone) if self.alerts_others() => EncodedTail::Alerting(
+                tone,
+                files,
+                thread,
+                replies,
+                progress,
+                mention_all,
+                &self.alerts,
+            ),
             (_, Tone::Notice) => extended(),
             _ if self.is_extended() => extended(),
             (Files::None, Tone::Normal) => EncodedTail::Normal,
@@ -134,7 +147,7 @@ impl Serialize for Extras {
 
 impl<'de> Deserialize<'de> for Extras {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        type Owned = EncodedTail<Vec<FileRef>, Vec<Attachment>, Files, Vec<UserId>>;
+        type Owned = EncodedTail<Vec<FileRef>, Vec<Attachment>, Files, Vec<UserId>, Box<Origin>>;
         let (reply_to, mentions, data, tail): (_, _, _, Owned) = Deserialize::deserialize(from)?;
         let plain = Self { reply_to, mentions, data, ..Self::default() };
         Ok(match tail {
@@ -150,6 +163,29 @@ impl<'de> Deserialize<'de> for Extras {
             }
             EncodedTail::Alerting(tone, files, thread, replies, progress, mention_all, alerts) => {
                 Self { tone, files, thread, replies, progress, mention_all, alerts, ..plain }
+            }
+            EncodedTail::Copied(
+                tone,
+                files,
+                thread,
+                replies,
+                progress,
+                mention_all,
+                alerts,
+                origin,
+            ) => {
+                let origin = Some(origin);
+                Self {
+                    tone,
+                    files,
+                    thread,
+                    replies,
+                    progress,
+                    mention_all,
+                    alerts,
+                    origin,
+                    ..plain
+                }
             }
         })
     }
@@ -181,6 +217,12 @@ pub struct MessageDetails {
 }
 
 impl MessageDetails {
+    /// What a tombstone keeps.
+    pub(crate) fn emptied(&self) -> Option<Box<Self>> {
+        let extras = Extras { origin: Some(self.extras.origin.clone()?), ..Extras::default() };
+        Some(Box::new(Self { extras, ..Self::default() }))
+    }
+
     /// Approximate memory use: its strings and their slots.
     pub(crate) fn memory(&self) -> usize {
         // A B-tree node has eleven key slots and eleven value slots, and is at least half full.
@@ -190,6 +232,7 @@ impl MessageDetails {
             + codec::encoded_len(self)
             + size_of_val(mentions.as_slice())
             + size_of_val(alerts.as_slice())
+            + self.extras.origin.as_deref().map_or(0, size_of_val)
             + size_of_val(files.attached())
             + size_of_val(self.reactions.as_slice())
             + data.len().div_ceil(5) * NODE_BYTES

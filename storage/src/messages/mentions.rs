@@ -42,7 +42,7 @@ fn list(tx: &mut Tx<'_>, key: Vec<u8>, seq: u64, read: u64) -> Result<(), Fault>
 }
 
 /// Records a new or edited message with each member whom it may call for.
-pub(super) fn record(tx: &mut Tx<'_>, id: &ConversationId, message: &Message) -> Result<(), Fault> {
+pub(crate) fn record(tx: &mut Tx<'_>, id: &ConversationId, message: &Message) -> Result<(), Fault> {
     let Some(more) = &message.more else { return Ok(()) };
     let Extras { mentions, alerts, mention_all, .. } = &more.extras;
     if *mention_all {

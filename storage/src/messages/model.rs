@@ -12,6 +12,7 @@ use super::extras::{Extras, MessageDetails, Progress, Replies, Tone};
 use crate::command::{Actor, Attempt, Fingerprint, Reach, copied, maybe_copied};
 use crate::files::Attachment;
 use crate::model::{ClientId, ConversationId, UserId};
+use crate::sites::Origin;
 use crate::store::dedup::{
     extras_fingerprint, fields_fingerprint, revision_fingerprint, send_fingerprint,
 };
@@ -60,15 +61,23 @@ impl Change {
 }
 
 impl Message {
-    /// Returns a tombstone: a copy without content that keeps its sequence, sender and time.
+    /// Returns a tombstone: a copy without content that keeps its sequence, sender, time and origin.
     #[must_use]
     pub fn emptied(&self) -> Self {
-        Self { body: Bytes::new(), content_type: None, more: None, ..self.clone() }
+        let more = self.more.as_ref().and_then(|more| more.emptied());
+        Self { body: Bytes::new(), content_type: None, more, ..self.clone() }
     }
 
     /// Whether it has content that [`Message::emptied`] would remove.
     pub fn has_content(&self) -> bool {
-        !self.body.is_empty() || self.content_type.is_some() || self.more.is_some()
+        !self.body.is_empty()
+            || self.content_type.is_some()
+            || self.more.as_ref().is_some_and(|more| more.emptied().as_ref() != Some(more))
+    }
+
+    /// Where it comes from, if it is a copy.
+    pub fn origin(&self) -> Option<&Origin> {
+        self.more.as_ref()?.extras.origin.as_deref()
     }
 
     /// Whether another version of it has the same sender, body and files.

@@ -7,6 +7,7 @@
 use super::keys;
 use super::limits::MAX_OWN_UNREAD;
 use crate::model::{ConversationId, UserId};
+use crate::notifications::Preferences;
 use crate::notifications::query::PreferenceLookup as _;
 use crate::store::garbage::{self, Garbage};
 use crate::store::keys::last_number;
@@ -36,7 +37,7 @@ pub(crate) fn forget_absence(tx: &mut Tx<'_>, user: usize, id: &ConversationId) 
 }
 
 /// Lists the message `seq`, unless the read position of the membership in `slot` can move past it. Returns whether it did.
-pub(super) fn record(
+pub(crate) fn record(
     tx: &mut Tx<'_>,
     (user, id): Member<'_>,
     slot: u32,
@@ -44,12 +45,15 @@ pub(super) fn record(
 ) -> Result<bool, Fault> {
     let Some(read) = tx.hot.active.membership(slot).map(|it| it.read) else { return Ok(false) };
     let known = tx.hot.active.known_absent(slot);
-    let unread_at = if known.unread_mark { None } else { tx.preferences(id, user)?.unread_at };
+    let preferences =
+        if known.unread_mark { Preferences::default() } else { tx.preferences(id, user)? };
     let old = if known.list { None } else { tx.metadata_at(&keys::own_unread(user, id))? };
     let is_unbounded = !tx.before(version::SAFE_DEFAULTS);
-    let is_listed = read + 1 < seq || is_unbounded && unread_at == Some(read);
-    let absent =
-        KnownAbsent { unread_mark: unread_at.is_none(), list: old.is_none() && !is_listed };
+    let is_listed = read + 1 < seq || is_unbounded && preferences.is_marked_unread(read);
+    let absent = KnownAbsent {
+        unread_mark: preferences.unread_at.is_none(),
+        list: old.is_none() && !is_listed,
+    };
     if absent != known {
         tx.write(|to| to.active.set_known_absent(slot, absent));
     }

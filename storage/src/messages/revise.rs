@@ -77,29 +77,41 @@ pub(crate) fn revise(
         let edit = Edit { body: Some(body), ..Edit::default() };
         return edit::edit(tx, (Some(user), ticket), (&conversation, &old), edit);
     }
-    let changed = tx.logical_time();
-    let slot = tx.conversation_slot(&conversation)?;
-    tx.load_members(slot)?;
-    let user_slot = tx.user_slot(user)?;
-    let at_ms = tx.now_ms();
-    let is_recorded = changed.is_some();
-    if is_recorded {
-        tx.load_endings(&conversation, seq)?;
-    }
-    copies::keep(tx, &conversation, [&old], Loss::Recalled)?;
-    reactions::forget(tx, &conversation, &old)?;
-    holders::release_all(tx, &conversation, &old)?;
-    expiry::forget(tx, &conversation, &old)?;
-    threads::forget(tx, &conversation, &old)?;
+    let (user_slot, at_ms) = (tx.user_slot(user)?, tx.now_ms());
+    recall(tx, &conversation, &old, old.recalled())?;
     Ok(tx.write(|to| {
-        if is_recorded {
-            to.set_ending(slot, seq, 0);
-        }
-        to.revise(slot, &old, Message { changed, ..old.recalled() });
         let seq = to.tail(user_slot);
         to.record_request(ticket, DedupOutcome::Revised { seq });
         Reply::Revised { seq, at_ms }
     }))
+}
+
+/// Replaces a message that is shown with its tombstone, and notifies the members.
+pub(crate) fn recall(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    old: &Message,
+    tombstone: Message,
+) -> Result<(), Fault> {
+    let changed = tx.logical_time();
+    let slot = tx.conversation_slot(conversation)?;
+    tx.load_members(slot)?;
+    let is_recorded = changed.is_some();
+    if is_recorded {
+        tx.load_endings(conversation, old.seq)?;
+    }
+    copies::keep(tx, conversation, [old], Loss::Recalled)?;
+    reactions::forget(tx, conversation, old)?;
+    holders::release_all(tx, conversation, old)?;
+    expiry::forget(tx, conversation, old)?;
+    threads::forget(tx, conversation, old)?;
+    tx.write(|to| {
+        if is_recorded {
+            to.set_ending(slot, old.seq, 0);
+        }
+        to.revise(slot, old, Message { changed, ..tombstone });
+    });
+    Ok(())
 }
 
 /// Loads a message in its stored form, or rejects the command if it is no longer visible.

@@ -114,6 +114,11 @@ id!(
 );
 
 id!(
+    /// An administrator's name for a site.
+    SiteId
+);
+
+id!(
     /// A sender's idempotency key for one send, used by the dedup window.
     ClientId
 );
@@ -137,6 +142,13 @@ impl UserId {
     /// Whether this is [`UserId::feed`].
     pub fn is_feed(&self) -> bool {
         self.0 == "\0feed"
+    }
+}
+
+impl SiteId {
+    /// The name of the hub, which no site has.
+    pub fn hub() -> Self {
+        Self(SmolStr::new_static("hub"))
     }
 }
 
@@ -211,6 +223,15 @@ impl ConversationId {
             ConversationKind::Direct => 'd',
         };
         Self(SmolStr::new(format!("{letter}-{:x}-{n:x}", shard.0)))
+    }
+
+    /// The ID of a conversation that a site creates. Its number has the top bit, which no counter reaches.
+    pub(crate) fn of_site(kind: ConversationKind, shard: ShardId, hash: u64) -> Self {
+        Self::assigned(kind, shard, hash | 1 << 63)
+    }
+
+    pub(crate) fn is_of_site(&self, kind: ConversationKind, shard: ShardId) -> bool {
+        self.number().is_some_and(|number| *self == Self::of_site(kind, shard, number))
     }
 
     /// The `n` of an [assigned](Self::assigned) ID.

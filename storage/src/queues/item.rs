@@ -386,6 +386,7 @@ impl SpanContent<u128, u128> {
                     MemberChange::Joined => 1,
                     MemberChange::Left => 2,
                     MemberChange::Removed => 3,
+                    MemberChange::Role => 30,
                 };
                 each(digest::reference(user, first, |fields| {
                     fields.byte(change).hash(conversation).hash(named);

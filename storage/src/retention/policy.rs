@@ -27,7 +27,7 @@ use crate::store::lookup::Lookup;
 use crate::store::records::State;
 use crate::users::UserRecord;
 use crate::webhooks::PAUSED_BY_RESTORE;
-use crate::{Fault, planted, signals, store, version, wechat};
+use crate::{Fault, planted, signals, sites, store, version, wechat};
 
 /// Maximum queues that a [`Backlogs`] cache holds.
 const MAX_CACHED: usize = 10_000;
@@ -111,7 +111,13 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
             to_ms => to_ms,
         };
         if let Some(cutoff_ms) = expired_ms.max(evicted_to_ms) {
-            to = self.advance_while(id, to, last, |message| message.at_ms <= cutoff_ms)?;
+            // Eviction spares what a site has yet to send to its hub.
+            let unsent = evicted_to_ms.map(|_| sites::first_unconfirmed(self.store, id));
+            let unsent = unsent.transpose()?.flatten().unwrap_or(u64::MAX);
+            to = self.advance_while(id, to, last, |message| {
+                message.at_ms <= cutoff_ms
+                    && (message.seq < unsent || Some(message.at_ms) <= expired_ms)
+            })?;
         }
         if to < last && matches!(retention, Retention::UntilDelivered { .. }) {
             // A streaming message does not count as delivered.

@@ -115,7 +115,7 @@ pub(crate) fn retain(
 }
 
 /// Stores a conversation's retention and the lifetime of its new messages, and tells its members of a change.
-pub(super) fn store_retention(
+pub(crate) fn store_retention(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
     retention: Retention,
@@ -242,6 +242,7 @@ pub(crate) fn release(
         expiry::forget(tx, conversation, message)?;
         holders::release_oldest(tx, (conversation, &head), message)?;
     }
+    purged.iter().try_for_each(|old| crate::sites::copies::forget(tx, conversation, old))?;
     for seq in [head.first, to] {
         tx.load_endings(conversation, seq)?;
     }

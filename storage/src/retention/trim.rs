@@ -169,7 +169,7 @@ impl View<'_> {
     }
 
     /// The next users, in the order of their ids.
-    fn users_after(&self, after: Option<&UserId>, limit: usize) -> Result<Vec<UserId>, Fault> {
+    pub fn users_after(&self, after: Option<&UserId>, limit: usize) -> Result<Vec<UserId>, Fault> {
         self.ids_after(store::keys::Table::User, after.map(store::keys::user), limit)
     }
 

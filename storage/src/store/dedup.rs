@@ -51,7 +51,7 @@ pub(crate) struct DedupKeyRef<'a> {
 
 impl DedupKeyRef<'_> {
     /// Clones it into an owned key.
-    pub(super) fn to_key(self) -> DedupKey {
+    pub(crate) fn to_key(self) -> DedupKey {
         DedupKey { sender: self.sender.clone(), client_id: self.client_id.clone() }
     }
 

@@ -127,7 +127,7 @@ impl State {
     }
 
     /// Whether this state or an ancestor issued that resume token.
-    pub(super) fn has_issued(&self, mark: Mark) -> bool {
+    pub(crate) fn has_issued(&self, mark: Mark) -> bool {
         let epochs = &self.versioned.history.epochs;
         let Some(index) = epochs.iter().position(|epoch| epoch.id == mark.epoch) else {
             return false;

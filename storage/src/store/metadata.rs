@@ -54,6 +54,11 @@ pub enum MetadataKey {
 }
 
 impl MetadataKey {
+    /// The cluster's policies.
+    pub fn policies() -> Self {
+        Self::Setting(SettingId::new("policies").expect("a short name"))
+    }
+
     /// The state machine version that this value needs.
     pub(crate) fn version(&self) -> u32 {
         match self {

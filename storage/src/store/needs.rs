@@ -36,6 +36,7 @@ pub(super) fn look_up(tx: &mut Tx<'_>, batch: &Batch) {
     if tx.ledger.state.feed.retention_limits.is_some() && tx.hot.active.feed.is_none() {
         let _ = tx.stored_user(&UserId::feed());
     }
+    let _ = crate::sites::load_place(tx);
     let _ = tx.look_up_expiring(batch.commands.len() * DEDUP_EXPIRE_PER_COMMAND, at_ms);
     let mut sent_to = Vec::new();
     for mut command in &batch.commands {

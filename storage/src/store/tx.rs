@@ -29,6 +29,7 @@ use crate::messages::Change;
 use crate::model::{ConversationId, ShardId, UserId};
 use crate::retention::Retention;
 use crate::retention::model::ExpiryPolicy;
+use crate::sites::Place;
 use crate::{Fault, version};
 
 /// Why a handler ends without a reply.
@@ -69,6 +70,10 @@ pub(crate) struct Ledger {
     pub(crate) direct_ids: DirectIds,
     /// Whether some user is being deleted, once that was looked up.
     pub(crate) is_deleting: Option<bool>,
+    /// The cluster's part in its sites, once that was looked up.
+    pub(crate) place: Option<Place>,
+    /// The ID that a site has given the conversation which the running command creates.
+    pub(crate) relayed_id: Option<ConversationId>,
     /// Whether the running command is a backend's, in a user's name.
     pub(crate) by_backend: bool,
     /// How many more records of [garbage](crate::store::garbage) the running batch may remove.

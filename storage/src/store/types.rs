@@ -125,7 +125,7 @@ pub struct Times {
 
 /// A resume token: a position in one cluster's history, distinct from the same position in a cluster restored from its
 /// backup.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Mark {
     /// The epoch in which it was issued.
     pub epoch: u64,

@@ -331,6 +331,9 @@ impl<'a> Writer<'a> {
             self.set_member(conversation, (id, user), Some(member));
             let slot = SenderSlot { conversation, user, membership };
             self.change_membership(slot, |record| record.role = role);
+            if self.ledger.place == Some(crate::sites::Place::Hub) {
+                self.report_member(conversation, user, MemberChange::Role);
+            }
         }
     }
 

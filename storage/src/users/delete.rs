@@ -30,7 +30,7 @@ use crate::webhooks::feed;
 use crate::wechat::Link;
 use crate::{
     Fault, bots, codec, devices, files, governance, members, presence, profiles, relations, replay,
-    version, wechat,
+    sites, version, wechat,
 };
 
 /// The next step, and the work done.
@@ -84,12 +84,25 @@ pub(crate) fn delete(
     user: &UserId,
     keeps_messages: bool,
 ) -> Result<Reply, Refusal> {
+    delete_as(tx, user, keeps_messages, None)
+}
+
+/// [`delete`], perhaps with the successor that a hub has chosen.
+pub(crate) fn delete_as(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    keeps_messages: bool,
+    successor: Option<UserId>,
+) -> Result<Reply, Refusal> {
     if tx.deletion(user)?.is_some() {
         return Ok(Reply::Done);
     }
     tx.user(user)?.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
     // The successor is the anonymous ID that replaces the user in the remaining records.
     let successor = loop {
+        if let Some(successor) = successor {
+            break successor;
+        }
         let successor = UserId::successor(next_number(tx)?);
         tx.ledger.state.assigned += 1;
         if tx.user(&successor)?.is_none() {
@@ -115,6 +128,7 @@ pub(crate) fn delete(
         metadata::put(tx, keys::deletion(name), Some(bytes::Bytes::clone(&value)))?;
     }
     begin(tx, user)?;
+    sites::registry::record_account(tx, user, Some(&deletion))?;
     tx.publish_access_change(user);
     tx.write(|to| to.emit(Effect::SignedOut { user: user.clone() }));
     Ok(Reply::Done)
@@ -139,6 +153,7 @@ pub(crate) fn restore(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> 
         let first_request = tx.ledger.state.dedup_next;
         let reuse = Reuse { deleted_at_ms: at_ms, successor, first_request };
         metadata::put(tx, keys::reuse(user), Some(codec::encode(&reuse).into()))?;
+        sites::registry::record_account(tx, user, None)?;
         // The deleted user's commands that are still under way must not act as the new one.
         if !tx.before(version::PERMISSIONS) {
             access::count_change(tx, user)?;

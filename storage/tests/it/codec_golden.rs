@@ -64,6 +64,7 @@ macro_rules! variants {
 
 mod application;
 mod outcomes;
+mod sites;
 mod teams;
 
 fn commands(vectors: &mut Vectors) {
@@ -287,6 +288,10 @@ fn commands(vectors: &mut Vectors) {
     FollowDefault: Command::FollowDefault { conversation: group() },
     SetLegalHold: teams::hold(),
     SweepPreserved: Command::SweepPreserved,
+    Site: sites::change(),
+    FromSite: sites::relayed(),
+    JoinHub: sites::join(),
+    FromHub: sites::item(),
             }
         );
     variants!(
@@ -447,6 +452,7 @@ fn small_enums(vectors: &mut Vectors) {
             Joined: MemberChange::Joined,
             Left: MemberChange::Left,
             Removed: MemberChange::Removed,
+            Role: MemberChange::Role,
         }
     );
     variants!(
@@ -471,6 +477,7 @@ fn every_stored_or_sent_type_keeps_its_bytes() {
     files::bucket(&mut vectors);
     vectors.add("Import::ContinueGoverned", &governance::import());
     teams::values(&mut vectors);
+    sites::values(&mut vectors);
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/codec.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {

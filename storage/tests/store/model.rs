@@ -359,6 +359,12 @@ impl Model {
             Command::FollowDefault { conversation } => self.follow_default(&conversation),
             Command::SetLegalHold { subject, note } => self.set_hold(subject, note),
             Command::SweepPreserved => self.sweep_preserved(),
+            Command::Site { .. }
+            | Command::FromSite(_)
+            | Command::JoinHub(_)
+            | Command::FromHub { .. } => {
+                unreachable!("these need two stores: see `src/exchange/tests/model`")
+            }
             Command::RegisterDevice { user, device, kind } => self.register(&user, &device, kind),
             Command::Acknowledge { user, device, seq } => self.acknowledge(&user, &device, seq),
             Command::Expire { conversation, first, last } => {

@@ -371,6 +371,7 @@ pub(crate) fn describe_item(item: &Item) -> String {
                 MemberChange::Joined => "joined",
                 MemberChange::Left => "left",
                 MemberChange::Removed => "removed from",
+                MemberChange::Role => "has a new role in",
             };
             format!("{user} {change} {conversation}")
         }

@@ -10,6 +10,7 @@ use super::case::{Case, PAGE, Request, as_user, http, http_with, join, say};
 use super::operations::{indexed, report};
 use super::world::{policies, user};
 
+const SITES: &str = "it needs a second cluster; the benchmarks of sites measure the link";
 const NODES: &str = "it changes the cluster's nodes";
 const KEYS: &str = "it replaces or revokes keys";
 const DEV: &str = "only `roost dev` has it";
@@ -45,6 +46,18 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("GET /v1/wechat/{name}", "WeChat signs it; it reads the account's settings"),
     ("POST /v1/wechat/{name}", "WeChat signs it; it reads a link and sends a direct message"),
     ("PUT /v1/retention", "it changes one record, and then every conversation in the background"),
+    ("GET /v1/sites", SITES),
+    ("DELETE /v1/sites/{site}", SITES),
+    ("POST /v1/sites/{site}/invitation", SITES),
+    ("POST /v1/sites/{site}/people", SITES),
+    ("POST /v1/sites/{site}/removals", SITES),
+    ("POST /v1/sites/{site}/resume", SITES),
+    ("POST /v1/sites/{site}/revoke", SITES),
+    ("PUT /v1/hub", SITES),
+    ("GET /v1/hub/refused", SITES),
+    ("GET /v1/site-links/{site}/authority", SITES),
+    ("POST /v1/site-links/{site}/join", SITES),
+    ("POST /v1/site-links/{site}", SITES),
     ("POST /v1/join", NODES),
     ("POST /v1/cluster/nodes", NODES),
     ("PUT /v1/cluster/nodes/{id}", NODES),

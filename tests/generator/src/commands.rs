@@ -255,6 +255,9 @@ impl Generator {
             Kind::FollowDefault => Command::FollowDefault { conversation: self.conversation() },
             Kind::SetLegalHold => self.legal_hold(),
             Kind::SweepPreserved => Command::SweepPreserved,
+            Kind::Site | Kind::FromSite | Kind::JoinHub | Kind::FromHub => {
+                panic!("`{}` is not among `Kind::ALL`", kind.name())
+            }
             Kind::SetLimits => {
                 let limits = self.maybe(75, |this| this.text(MAX_METADATA_BYTES).into());
                 Command::SetLimits { user: self.user(), limits }

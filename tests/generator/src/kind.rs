@@ -16,40 +16,53 @@ pub enum Issuer {
 macro_rules! kinds {
     (@pattern $kind:ident) => { Command::$kind { .. } };
     (@pattern $kind:ident $table:ident) => { Command::$table($table::$kind { .. }) };
-    ($($kind:ident $(in $table:ident)?: $issuer:ident, $weight:literal;)*) => {
+    (
+        drawn { $($kind:ident $(in $table:ident)?: $issuer:ident, $weight:literal;)* }
+        excluded { $($excluded:ident: $its_issuer:ident;)* }
+    ) => {
         /// A variant of [`Command`].
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Kind {
             $(#[doc = concat!("`", stringify!($kind), "`.")] $kind,)*
+            $(#[doc = concat!("`", stringify!($excluded), "`, which is never drawn.")] $excluded,)*
         }
 
         impl Kind {
-            /// All kinds.
+            /// All kinds that are drawn.
             pub const ALL: &[Self] = &[$(Self::$kind,)*];
 
             /// The kind of a command.
             pub fn of(command: &Command) -> Self {
-                match command { $(kinds!(@pattern $kind $($table)?) => Self::$kind,)* }
+                match command {
+                    $(kinds!(@pattern $kind $($table)?) => Self::$kind,)*
+                    $(kinds!(@pattern $excluded) => Self::$excluded,)*
+                }
             }
 
             /// The variant's name.
             pub fn name(self) -> &'static str {
-                match self { $(Self::$kind => stringify!($kind),)* }
+                match self {
+                    $(Self::$kind => stringify!($kind),)*
+                    $(Self::$excluded => stringify!($excluded),)*
+                }
             }
 
             /// Who issues it.
             pub fn issuer(self) -> Issuer {
-                match self { $(Self::$kind => Issuer::$issuer,)* }
+                match self {
+                    $(Self::$kind => Issuer::$issuer,)*
+                    $(Self::$excluded => Issuer::$its_issuer,)*
+                }
             }
 
             pub(crate) fn weight(self) -> u32 {
-                match self { $(Self::$kind => $weight,)* }
+                match self { $(Self::$kind => $weight,)* $(Self::$excluded => 0,)* }
             }
         }
     };
 }
 
-kinds! {
+kinds! { drawn {
     Send: User, 70;
     CreateConversation: User, 12;
     AddMembers: User, 14;
@@ -144,7 +157,13 @@ kinds! {
     FollowDefault: Node, 2;
     SetLegalHold: BackEnd, 6;
     SweepPreserved: Node, 2;
-}
+} excluded {
+    // These need two stores. Their test is the model in `src/exchange/tests/model`.
+    Site: BackEnd;
+    FromSite: Node;
+    JoinHub: BackEnd;
+    FromHub: Node;
+} }
 
 impl Kind {
     /// The kinds that these issue.

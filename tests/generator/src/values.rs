@@ -204,6 +204,7 @@ impl Generator {
             alerts: Vec::from_iter(
                 (self.channel_chance(20) && self.invalid_chance(3)).then(|| self.user()),
             ),
+            origin: None,
         }
     }
 

@@ -63,6 +63,8 @@ pub struct Message {
     pub mention_all: bool,
     /// For a silent reply in a quiet thread: the members whom it alerts.
     pub alerts: Vec<CompactString>,
+    /// Set if it was written at another site, or at the hub.
+    pub origin: Option<Box<Origin>>,
 }
 
 impl Message {
@@ -88,6 +90,7 @@ impl Message {
             || self.version > 0
             || self.mention_all
             || !self.alerts.is_empty()
+            || self.origin.is_some()
     }
 
     /// An upper bound of its encoded length, in bytes, found without scanning its body. It may be far off.
@@ -113,6 +116,7 @@ impl Message {
         const FIELDS: usize = 160;
         const STATUS_FIELDS: usize = 240;
         const REACTION_FIELDS: usize = 50;
+        const ORIGIN_FIELDS: usize = 60;
         if self.is_plain() {
             return 0;
         }
@@ -122,6 +126,7 @@ impl Message {
             + self.data.iter().map(|(name, value)| text(name) + text(value) + 2).sum::<usize>()
             + self.reactions.iter().map(|one| text(&one.text) + REACTION_FIELDS).sum::<usize>()
             + self.files.iter().map(Attachment::encoded_bound).sum::<usize>()
+            + self.origin.as_ref().map_or(0, |origin| text(&origin.id) + ORIGIN_FIELDS)
     }
 }
 
@@ -133,6 +138,7 @@ impl Serialize for Message {
             reply_to(if set), mentions(if set), data(if set), silent(if set), system(if set), edited_at_ms(if set),
             reactions(if set), files(if set), thread(if set), reply_count(if set), last_reply(if set),
             streaming(if set), interrupted(if set), notify(if set), version(if set), mention_all(if set), alerts(if set),
+            origin(if set),
         )
     }
 }
@@ -219,6 +225,13 @@ pub(crate) struct WireMessage {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(value_type = Vec<schema::Id>))]
     alerts: Vec<CompactString>,
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    origin: Option<Box<Origin>>,
+    /// Only a recalled message has it.
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(ignore))]
+    pub(crate) refused: bool,
 }
 
 #[cfg(feature = "schema")]
@@ -260,6 +273,7 @@ impl TryFrom<WireMessage> for Message {
             version: wire.version,
             mention_all: wire.mention_all,
             alerts: wire.alerts,
+            origin: wire.origin,
         })
     }
 }
@@ -298,5 +312,17 @@ response! {
         sender: id,
         /// When it had been sent, in milliseconds since the Unix epoch.
         at_ms: number,
+        /// Whether this site has recalled it because its hub refused it.
+        refused: flag_if_set,
+    }
+}
+
+response! {
+    /// Where a message comes from that was written at another site, or at the hub.
+    pub struct Origin {
+        /// Its ID in its conversation at every place. It begins with the place's name and a dot.
+        id: plain(String),
+        /// When it was written, in milliseconds since the Unix epoch. `at_ms` is when it arrived.
+        written_at_ms: number,
     }
 }

@@ -238,10 +238,10 @@ impl WireItem {
                 message: Message::try_from(message?).map_err(E::custom)?,
             },
             "recall" => {
-                let WireMessage { seq, sender, at_ms, .. } = message?;
+                let WireMessage { seq, sender, at_ms, refused, .. } = message?;
                 ItemContent::Recall {
                     conversation: conversation?,
-                    message: Recalled { seq, sender, at_ms },
+                    message: Recalled { seq, sender, at_ms, refused },
                 }
             }
             "read" => ItemContent::Read {

@@ -13,6 +13,8 @@ pub(super) const SET_CLOCK: &str = "timedatectl set-ntp true";
 const COVERED: [&str; 3] = ["disk_hung", "voter_not_serving", "replica_not_serving"];
 /// Warnings that every node derives from the replicated state.
 const OF_THE_CLUSTER: [&str; 3] = ["backups_paused", "backup_incomplete", "webhook_paused"];
+/// Warnings about a link that waits for an administrator.
+const OF_STOPPED_LINKS: [&str; 2] = ["site_paused", "site_stopped"];
 /// Warnings that need no action.
 const HARMLESS: [&str; 3] = ["state_transfer", "backup_transfer", "slow_clients"];
 /// The command that shows more about a warning, by how its code begins.
@@ -66,13 +68,14 @@ pub(super) fn add(survey: &Survey<'_>, found: &mut Vec<Finding>) {
 fn from_warning(survey: &Survey<'_>, warning: &Warning, reporters: &BTreeSet<u64>) -> Finding {
     let Warning { code, message, action, name, .. } = warning;
     let severity = match warning.unhealthy {
+        true if OF_STOPPED_LINKS.contains(&code.as_str()) => Severity::Degraded,
         true => Severity::Failure,
         false if HARMLESS.contains(&code.as_str()) => Severity::Info,
         false => Severity::Warning,
     };
     let nodes = warning.node.map_or_else(|| reporters.clone(), |node| [node].into());
     let node = nodes.first().copied().unwrap_or_default();
-    let finding = match OF_THE_CLUSTER.contains(&code.as_str()) {
+    let finding = match OF_THE_CLUSTER.contains(&code.as_str()) || code.starts_with("site_") {
         true => Finding::new(severity, code, [], message),
         false => Finding::new(severity, code, nodes, format!("{}: {message}", named(reporters))),
     };
@@ -82,8 +85,9 @@ fn from_warning(survey: &Survey<'_>, warning: &Warning, reporters: &BTreeSet<u64
         let accept = survey.command("node accept-clock", node);
         return finding.advise("Set the clocks with NTP", SET_CLOCK).or_at_last(last, accept, node);
     }
-    let command = COMMANDS.iter().find(|(start, _)| code.starts_with(start));
-    finding.advise(action, survey.command(command.map_or("status", |(_, name)| name), node))
+    let by_code = COMMANDS.iter().find(|(start, _)| code.starts_with(start));
+    let command = warning.next.as_deref().or(by_code.map(|(_, name)| *name));
+    finding.advise(action, survey.command(command.unwrap_or("status"), node))
 }
 
 /// Nodes that applied the same entries and have different states, as they or this survey found.

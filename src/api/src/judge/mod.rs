@@ -18,7 +18,8 @@ use crate::cluster::NodeStatus;
 use crate::verdict::{Evidence, Finding, LastResort, Severity, Verdict, Weight};
 
 /// The findings that the verdict names although sends work, the most urgent first.
-const HEADLINES: [&str; 3] = ["store_corrupt", "clock_behind", "node_down"];
+const HEADLINES: [&str; 5] =
+    ["store_corrupt", "clock_behind", "node_down", "site_paused", "site_stopped"];
 
 /// What is known of one node, or of an address at which none answered.
 #[derive(Debug, Clone, Default)]

@@ -34,12 +34,16 @@ use super::files::{is_upload, tus};
 use super::memory::Claims;
 use super::phase::PhaseTracker;
 use super::route::Scoped;
+use super::sites::crosses_link;
 use crate::Context;
 use crate::limits::MAX_REQUEST_ID_BYTES;
 use crate::listeners::origin;
 
 /// How long a browser may cache a CORS preflight.
 const PREFLIGHT_MAX_AGE: Duration = Duration::from_secs(600);
+
+/// The extra time of a request that crosses a site's link.
+const SITE_LINK_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The request ID header, in requests and responses.
 const REQUEST_ID: &str = "x-request-id";
@@ -207,9 +211,12 @@ pub(super) async fn enforce_timeout(
         return next.run(request).await;
     }
     // Longer than the command timeout, so that the command's own error arrives first.
-    let waits = request.uri().path() == EVENTS_PATH;
-    let time_limit =
-        context.options.request_timeout * 3 / 2 + if waits { MAX_WAIT } else { Duration::ZERO };
+    let wait = match request.extensions().get().map(MatchedPath::as_str) {
+        Some(EVENTS_PATH) => MAX_WAIT,
+        Some(route) if crosses_link(route) => SITE_LINK_TIMEOUT,
+        _ => Duration::ZERO,
+    };
+    let time_limit = context.options.request_timeout * 3 / 2 + wait;
     timeout(time_limit, next.run(request)).await.unwrap_or_else(|_| {
         ApiError::new(ErrorCode::DeadlineExceeded, "the request timed out; the outcome is unknown")
             .into_response()

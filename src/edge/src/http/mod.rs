@@ -45,6 +45,7 @@ mod filter;
 mod policies;
 mod queues;
 mod retention;
+mod sites;
 mod authority;
 mod backup;
 mod live;
@@ -104,6 +105,7 @@ fn routes() -> Vec<Route> {
         policies::routes,
         queues::routes,
         retention::routes,
+        sites::routes,
         disk::routes,
         backup::routes,
         cluster::routes,

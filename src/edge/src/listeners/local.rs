@@ -51,6 +51,11 @@ impl LocalEdge {
         self.context.call_webhooks(receiver);
     }
 
+    /// This node's part in its cluster's sites.
+    pub fn sites(&self) -> &Arc<roost_sites::Sites> {
+        &self.context.features.sites
+    }
+
     /// Runs one session until it ends or the client's sender is dropped.
     pub async fn carry(
         &self,

@@ -53,8 +53,26 @@ const RETAINED_READS: usize = 4;
 /// Reads of one connection that are under way at once; each may give a whole frame.
 pub(crate) const MAX_READS: usize = 2;
 
-/// Returns the milliseconds since the Unix epoch.
-type Clock<'a> = &'a dyn Fn() -> u64;
+type Clock<'a> = &'a dyn Times;
+
+/// The times that a session tells its client.
+pub(crate) trait Times {
+    /// The milliseconds since the Unix epoch.
+    fn unix_ms(&self) -> u64;
+
+    /// At a site: up to when its hub has its writes.
+    fn site(&self) -> Option<Box<roost_protocol::SiteProgress>>;
+}
+
+impl Times for std::sync::Arc<roost_service::Service> {
+    fn unix_ms(&self) -> u64 {
+        roost_service::Service::unix_ms(self)
+    }
+
+    fn site(&self) -> Option<Box<roost_protocol::SiteProgress>> {
+        self.site_progress()
+    }
+}
 
 /// One connection's session.
 #[derive(Debug)]
@@ -402,11 +420,11 @@ impl Session {
             }
             Request::Ack(ack) => {
                 self.in_flight += 1;
-                open.acknowledge((id, &ack), self.busy, clock(), out);
+                open.acknowledge((id, &ack), self.busy, clock.unix_ms(), out);
             }
             Request::Ping(ping) => {
                 out.extend(ping.background.map(Action::SetBackground));
-                let pong = build!(Pong { server_time_ms: clock() });
+                let pong = build!(Pong { server_time_ms: clock.unix_ms(), site: clock.site() });
                 self.answer(id, Some(kind), Ok(pong.into()), out);
             }
             request if kind.is_write() => {

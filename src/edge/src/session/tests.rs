@@ -28,6 +28,16 @@ const NOW_MS: u64 = 1_760_000_000_000;
 
 struct Script(Session);
 
+impl super::machine::Times for u64 {
+    fn unix_ms(&self) -> u64 {
+        *self
+    }
+
+    fn site(&self) -> Option<Box<roost_protocol::SiteProgress>> {
+        None
+    }
+}
+
 impl Script {
     fn new() -> Self {
         Self(Session::new(Framing::Bare(Encoding::Json), 100))
@@ -47,7 +57,7 @@ impl Script {
 
     fn step(&mut self, event: Event) -> Vec<String> {
         let mut actions = Vec::new();
-        self.0.step(&|| NOW_MS, event, &mut actions);
+        self.0.step(&NOW_MS, event, &mut actions);
         actions.iter().filter_map(format_action).collect()
     }
 

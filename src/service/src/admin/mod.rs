@@ -28,7 +28,7 @@ pub use self::links::console_device;
 /// The reason recorded for a manual pause.
 pub const PAUSED: &str = "an administrator paused it";
 
-/// Validates the name of a push sender or WeChat bridge.
+/// Validates the name of a push sender, WeChat bridge or site.
 pub fn check_name(name: &str) -> Result<(), ErrorBody> {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     if is_plain && (1..=MAX_OUTLET_NAME_BYTES).contains(&name.len()) {

@@ -177,6 +177,7 @@ pub async fn admit(
         logout_key,
         cache_valid: !restored && connect.mark.is_some() && connect.cache_mark.is_some(),
         changes,
+        site: service.site_progress(),
         previous_owner_deleted_at_ms: service
             .reads
             .read_inline(|view| view.deleted_to_ms(&user))?

@@ -6,7 +6,7 @@ pub(crate) mod history;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use roost_protocol::{Body, ErrorBody, Message, build};
+use roost_protocol::{Body, ErrorBody, Message, Origin, build};
 use roost_storage::Fault;
 use roost_storage::messages::{MessageDetails, Progress, Tone};
 use roost_storage::model::{ConversationId, UserId};
@@ -43,6 +43,12 @@ pub(crate) fn message_out(stored: roost_storage::messages::Message) -> Message {
         message.edited_at_ms = edited_at_ms;
         message.reactions = reactions_out(reactions);
         message.thread = extras.thread;
+        message.origin = extras.origin.map(|origin| {
+            Box::new(build!(Origin {
+                id: origin.id.to_string(),
+                written_at_ms: origin.written_at_ms
+            }))
+        });
         (message.reply_count, message.last_reply) = (extras.replies.count, extras.replies.last);
         message.streaming = extras.progress == Progress::Streaming;
         message.interrupted = matches!(extras.progress, Progress::Interrupted { .. });

@@ -5,9 +5,10 @@ use roost_api::policies::{Blocks, Edits, Whom};
 use roost_api::usage::UserLimits;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
+use roost_storage::store::MetadataKey;
 
 use super::limits::{limits_in, values};
-use super::{Policies, metadata_key, presets, stored, stored_in};
+use super::{Policies, presets, stored, stored_in};
 use crate::admin::{ChangeError, Precondition, Tagged};
 use crate::convert::user_id;
 use crate::errors::{bad_request, error};
@@ -70,7 +71,7 @@ impl Service {
             request = request.with_current_defaults();
         }
         validate(&request)?;
-        change_metadata(self, metadata_key(), |old| {
+        change_metadata(self, MetadataKey::policies(), |old| {
             expected.check(&stored::decode(old))?;
             Ok::<_, ChangeError>((Some(stored::encode(&request)?), ()))
         })

@@ -19,7 +19,7 @@ use roost_protocol::{
 };
 use roost_storage::Fault;
 use roost_storage::command::Ground;
-use roost_storage::model::{SettingId, UserId};
+use roost_storage::model::UserId;
 use roost_storage::relations::Contact;
 use roost_storage::store::{MetadataKey, View};
 
@@ -27,20 +27,16 @@ use crate::Service;
 use crate::conversations::change::details;
 use crate::convert::{conversation_id, user_id, user_ids};
 use crate::errors::{error, submit_error};
+use crate::settings::active::Active;
 use roost_api::policies::GroupVisibility;
 
 pub(crate) use roost_api::policies::{PolicySet as Policies, PushTokens, Recipients, Whom};
 
 pub(crate) use self::blocks::{hide_read_marks, typing_audience};
 
-/// The policies' metadata key.
-pub(crate) fn metadata_key() -> MetadataKey {
-    MetadataKey::Setting(SettingId::new("policies").expect("a short name"))
-}
-
 /// The policies, by the same state as the records that they govern.
 pub(crate) fn stored_in(view: &View<'_>) -> Result<Policies, Fault> {
-    Ok(stored::decode(view.metadata(&metadata_key())?.as_ref()))
+    Ok(stored::decode(view.metadata(&MetadataKey::policies())?.as_ref()))
 }
 
 /// The policies for one user's reads. A guest sees only its own conversations and their members; `apply` restricts its writes.
@@ -152,6 +148,19 @@ impl Policy<'_> {
             check_exist(service, self.named()).await?;
         }
         Ok(preconditions)
+    }
+
+    /// Checks only whom it reaches, for a request that creates no user.
+    pub(crate) async fn permits(
+        self,
+        service: &Service,
+        Active { policies, .. }: &Active,
+        user: &UserId,
+    ) -> Result<(), ErrorBody> {
+        match self.restricts_audience(policies) {
+            true => self.authorize_audience(service, policies, user.clone()).await.map(drop),
+            false => Ok(()),
+        }
     }
 
     async fn authorize_audience(

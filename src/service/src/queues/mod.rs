@@ -195,11 +195,13 @@ pub(crate) fn item_out(item: roost_storage::queues::Item) -> protocol::Item {
             }
         }
         roost_storage::queues::ItemContent::Member { conversation, user, change } => {
-            protocol::ItemContent::Member {
-                conversation: conversation.into(),
-                user: user.into(),
-                change: change_out(change),
-            }
+            change_out(change).map_or(protocol::ItemContent::Expired, |change| {
+                protocol::ItemContent::Member {
+                    conversation: conversation.into(),
+                    user: user.into(),
+                    change,
+                }
+            })
         }
         roost_storage::queues::ItemContent::Edited { conversation, message }
         | roost_storage::queues::ItemContent::Finished { conversation, message } => {
@@ -212,6 +214,7 @@ pub(crate) fn item_out(item: roost_storage::queues::Item) -> protocol::Item {
             protocol::ItemContent::Recall {
                 conversation: conversation.into(),
                 message: build!(Recalled {
+                    refused: message.origin().is_some_and(|origin| origin.is_refused),
                     seq: message.seq,
                     sender: message.sender.into(),
                     at_ms: message.at_ms,

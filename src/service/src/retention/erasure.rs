@@ -6,6 +6,7 @@ use roost_cluster::ErasureWait;
 use roost_protocol::ErrorBody;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::retention::erasure::{MAX_DEADLINE_MS, MIN_DEADLINE_MS, Obstacle, Setting};
+use roost_storage::store::View;
 
 use crate::errors::bad_request;
 use crate::settings::change::change;
@@ -22,11 +23,13 @@ impl Service {
         (status.running, status.overdue) = (own.is_running, own.is_overdue);
         status.waiting_for = own.wait.map(|it| describe(it).to_owned());
         status.next_pass_ms = own.next_pass_ms;
-        let kept = |view: &roost_storage::store::View<'_>| {
-            Ok((view.legal_holds()?.len() as u64, view.preserved_count()?))
-        };
+        let kept =
+            |view: &View<'_>| Ok((view.legal_holds()?.len() as u64, view.preserved_count()?));
         // The store cannot be read during a rebuild, which is part of an erasure.
         (status.holds, status.preserved) = self.reads.read_inline(kept).unwrap_or_default();
+        let now_ms = self.cluster.unix_ms();
+        let sites = |view: &View<'_>| crate::sites::erasure(view, status.deadline_ms, now_ms);
+        status.sites = self.reads.read_inline(sites).unwrap_or_default();
         Ok(status)
     }
 

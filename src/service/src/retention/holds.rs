@@ -4,6 +4,7 @@ use roost_api::retention::{Hold, Holds, NewHold};
 use roost_protocol::{Done, ErrorBody, build};
 use roost_storage::command::Command;
 use roost_storage::legal_holds::HoldSubject;
+use roost_storage::sites::SiteState;
 
 use crate::convert::{conversation_id, user_id};
 use crate::{Admin, Service, profiles};
@@ -30,7 +31,10 @@ impl Service {
                 }
                 holds.push(hold);
             }
-            Ok(Holds { holds, preserved: view.preserved_count()? })
+            let linked =
+                view.sites()?.into_iter().filter(|(_, site)| site.state != SiteState::Revoked);
+            let missed_sites = linked.map(|(name, _)| name.to_string()).collect();
+            Ok(Holds { holds, preserved: view.preserved_count()?, missed_sites })
         });
         found.await
     }

@@ -10,6 +10,7 @@ use roost_api::usage::UserLimits;
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::model::UserId;
+use roost_storage::store::MetadataKey;
 use tokio::time::Instant;
 
 use super::stored;
@@ -70,7 +71,7 @@ pub fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
         return Ok(cached);
     }
     let policies =
-        policies::stored::decode(service.reads.metadata(&policies::metadata_key())?.as_ref());
+        policies::stored::decode(service.reads.metadata(&MetadataKey::policies())?.as_ref());
     let heavy_users = stored(service, &HeavyUsers::metadata_key())?.unwrap_or_default();
     let filter = stored(service, &filter::Settings::metadata_key())?;
     let filter = filter.map(filter::Settings::with_default_kinds);

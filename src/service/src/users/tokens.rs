@@ -86,6 +86,11 @@ impl Reads {
             (None, Some(_)) => self.check_access(&token.user, connected, token.issued_at_ms),
             (None, None) => self.check_token(token, None),
         };
+        let acts_as_user = connected.is_some() || token.rights == Rights::User;
+        if acts_as_user && self.read_inline(|view| view.is_stranger(&token.user))? {
+            let stranger = error(ErrorCode::Unauthorized, "this user does not belong to this site");
+            return Err(stranger.because(Reason::AccessEnded));
+        }
         if token.rights < Rights::Admin {
             return as_user;
         }

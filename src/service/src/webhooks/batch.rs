@@ -103,6 +103,11 @@ impl Source {
         {
             return self.is_feed();
         }
+        if let ItemContent::Member { change, .. } = item.content
+            && crate::members::change_out(change).is_none()
+        {
+            return false;
+        }
         let (
             Self::Queue { user, .. },
             ItemContent::Message { message, .. }

@@ -89,7 +89,7 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
 
 fn command(tx: &mut Tx<'_>, command: Command) -> Result<Outcome, Fault> {
     let changed = corrections::changed_by(&command).cloned();
-    match command.apply(tx) {
+    match crate::sites::apply(tx, command) {
         Ok(reply) => {
             tx.publish_settings_version();
             changed.map_or(Ok(()), |id| corrections::record_use(tx, &id))?;

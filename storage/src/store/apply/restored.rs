@@ -25,10 +25,16 @@ pub(crate) fn begin(tx: &mut Tx<'_>, skip: u64) -> Result<Reply, Refusal> {
     metadata::forget_all(tx, keys::all_origins())?;
     metadata::forget_all(tx, keys::all_unsettled_batches())?;
     crate::users::sign_in::end_invitations(tx)?;
+    crate::sites::registry::pause_all(tx)?;
     crate::files::backups::put_holds(tx, &Default::default())?;
     // A running round was planned for a disk of the old cluster.
     let version = tx.eviction()?.version;
     eviction::step(tx, version, EvictStep::Recovered)
+}
+
+/// Whether this cluster was ever restored.
+pub(crate) fn has_happened(tx: &Tx<'_>) -> Result<bool, Fault> {
+    Ok(tx.decoded::<u64>("the skipped IDs", &keys::skipped_ids())?.is_some())
 }
 
 /// The number in the ID of the next group, channel or deleted user. The state's counter itself has no gaps, since the

@@ -171,7 +171,7 @@ impl Seen {
             PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
                 self.target(target);
                 self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
-                let Extras { reply_to, mentions, data, tone, files, thread, replies, progress, mention_all, alerts } =
+                let Extras { reply_to, mentions, data, tone, files, thread, replies, progress, mention_all, alerts, origin: _ } =
                     extras;
                 self.flag("mention_all", *mention_all);
                 self.flag("has alerts", !alerts.is_empty());
@@ -520,6 +520,10 @@ impl Seen {
             | Command::SetDefaultRetention(_)
             | Command::SetLegalHold { .. } => self.administered(command),
             Command::EndGuests | Command::SweepPreserved => {}
+            Command::Site { .. }
+            | Command::FromSite(_)
+            | Command::JoinHub(_)
+            | Command::FromHub { .. } => unreachable!("only the exchange's model issues these"),
             Command::TrimStream { conversation } | Command::FollowDefault { conversation } => {
                 self.conversation(conversation);
             }

@@ -16,7 +16,7 @@ pub(crate) struct Package {
 /// The package whose dependencies only select features, and on which all tests depend.
 pub(crate) const FEATURES: &str = "roost-workspace";
 
-pub(crate) const PACKAGES: [Package; 32] = [
+pub(crate) const PACKAGES: [Package; 34] = [
     Package {
         name: "roost-storage-base",
         folder: "storage/base/",
@@ -186,6 +186,27 @@ pub(crate) const PACKAGES: [Package; 32] = [
         must_not_use: &["axum"],
     },
     Package {
+        name: "roost-exchange",
+        folder: "src/exchange/",
+        may_import: &["roost-storage"],
+        must_not_use: &["axum", "tokio"],
+    },
+    Package {
+        name: "roost-sites",
+        folder: "src/sites/",
+        may_import: &[
+            "roost-api",
+            "roost-cluster",
+            "roost-config",
+            "roost-exchange",
+            "roost-outbound",
+            "roost-protocol",
+            "roost-storage",
+            "roost-service",
+        ],
+        must_not_use: &["axum"],
+    },
+    Package {
         name: "roost-edge",
         folder: "src/edge/",
         may_import: &[
@@ -201,6 +222,7 @@ pub(crate) const PACKAGES: [Package; 32] = [
             "roost-schedule",
             "roost-sign-in",
             "roost-acme",
+            "roost-sites",
             "roost-reference",
         ],
         must_not_use: &[],
@@ -289,6 +311,8 @@ pub(crate) const PACKAGES: [Package; 32] = [
             "roost-config",
             "roost-edge",
             "roost-node",
+            "roost-sites",
+            "roost-exchange",
             "roost-storage",
             "roost-cluster",
             "roost-protocol",
@@ -311,7 +335,9 @@ pub(crate) const PACKAGES: [Package; 32] = [
         may_import: &[
             "roost-outbound",
             "roost-config",
+            "roost-exchange",
             "roost-protocol",
+            "roost-storage",
             "roost-tools",
             "roost-launcher",
         ],

@@ -27,7 +27,7 @@ const OVERVIEW: &str = "Any node takes any request, and forwards what must reach
     names them in `warnings`. Long lists are compressed for `Accept-Encoding: gzip`. \
     Clients use the protocol on `/v1/ws` or QUIC instead.";
 
-const TAGS: [(&str, &str); 15] = [
+const TAGS: [(&str, &str); 16] = [
     ("node", "Health and description of this node"),
     ("clients", "The client protocol"),
     ("tokens", "Tokens"),
@@ -42,6 +42,7 @@ const TAGS: [(&str, &str); 15] = [
     ("events", "The event feed, webhooks and the message filter"),
     ("push", "Senders of push notifications"),
     ("wechat", "Bridges to WeChat official accounts"),
+    ("sites", "Sites and their hub"),
     ("cluster", "Nodes and positions"),
 ];
 
@@ -234,6 +235,7 @@ fn path_parameters(path: &str) -> Vec<Parameter> {
             "holds" | "transfers" => ("A random 32-bit number", u32::schema()),
             "push" => ("The sender's name", String::schema()),
             "wechat" => ("The bridge's name", String::schema()),
+            "sites" | "site-links" => ("The site's name", String::schema()),
             "followers" => ("The follower's OpenID", String::schema()),
             "names" => ("The `sub` of the tokens", id()),
             "token-keys" => ("The key's ID", String::schema()),

@@ -21,7 +21,7 @@ fn lazy_ack(id: u64, seq: u64) -> String {
 /// How long an acknowledgement that arrives at this time may wait.
 fn wait_of(s: &mut Script, frame: String, at_ms: u64) -> Wait {
     let mut actions = Vec::new();
-    s.0.step(&|| NOW_MS + at_ms, Event::Frame(frame.into()), &mut actions);
+    s.0.step(&(NOW_MS + at_ms), Event::Frame(frame.into()), &mut actions);
     match actions[..] {
         [Action::Acknowledge { wait, .. }] => wait,
         _ => panic!("{actions:?}"),
@@ -81,7 +81,7 @@ fn the_end_of_the_connection_ends_the_wait() {
     for frame in [lazy_ack(2, 1), LAZY_READ.to_owned()] {
         for event in [Event::Disconnected, Event::End(CloseCode::Replaced), Event::ShuttingDown] {
             let mut s = after(1);
-            s.0.step(&|| NOW_MS, Event::Frame(frame.clone().into()), &mut Vec::new());
+            s.0.step(&NOW_MS, Event::Frame(frame.clone().into()), &mut Vec::new());
             assert_eq!(s.step(event)[0], "hurry", "{frame}");
         }
     }

@@ -82,6 +82,7 @@ impl Seen {
                 progress,
                 mention_all: _,
                 alerts: _,
+                origin: _,
             } = extras;
             variant!(self, "has files", files, Files::None, Files::Asked(_), Files::Attached(_));
             self.maybe_number("reply_to", *reply_to);

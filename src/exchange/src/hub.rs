@@ -1,0 +1,135 @@
+//! A hub's half of the exchange. It keeps nothing about a call: the site names its cursors each time.
+
+mod page;
+mod feed;
+mod fill;
+mod estimate;
+
+use roost_storage::Fault;
+use roost_storage::command::Command;
+use roost_storage::model::{SiteId, UserId};
+use roost_storage::sites::{Contact, Item, Position, Request, Site, SiteChange, Want};
+use roost_storage::store::View;
+
+pub use self::estimate::{Estimate, estimate};
+pub use self::fill::{HISTORY_MESSAGES, HISTORY_MS};
+use self::page::Page;
+use crate::{Answer, Call, Mode, RECORD_INTERVAL_MS, heartbeat_ms, wire};
+
+/// The hub's policy for profiles.
+pub trait Profiles {
+    /// Whether everybody reads all of them. Otherwise a profile comes down with the conversation that makes it readable.
+    fn are_public(&self) -> bool;
+
+    fn may_read(&self, view: &View<'_>, reader: &UserId, owner: &UserId) -> Result<bool, Fault>;
+}
+
+/// The call's requests that continue the site's position, each with the position before it.
+pub fn new_requests(site: &Site, call: &mut Call) -> Vec<(Position, Request)> {
+    let mut position = call.after;
+    let chained = std::mem::take(&mut call.requests).into_iter().map(|request| {
+        let next = position.after(&request.user, &request.conversation, request.at_ms);
+        (std::mem::replace(&mut position, next), request)
+    });
+    chained.skip_while(|(before, _)| *before != site.position).collect()
+}
+
+/// Whether the site's cursors are from this hub's history.
+fn continues(view: &View<'_>, call: &Call) -> bool {
+    call.history.is_none_or(|mark| view.has_issued(mark))
+}
+
+fn accounts(view: &View<'_>, site: &Site, call: &Call) -> u64 {
+    call.accounts.filter(|_| continues(view, call)).unwrap_or(site.contact.accounts)
+}
+
+/// The command that records a call, if one is due. `called_ms` is when the call came.
+pub fn contact(
+    view: &View<'_>,
+    (name, site): (&SiteId, &Site),
+    (call, called_ms): (&Call, u64),
+    now_ms: u64,
+) -> Option<Command> {
+    let old = site.contact;
+    let settled = call.settled.filter(|_| continues(view, call));
+    let contact = match call.mode {
+        // A copy that has stopped says nothing about the one that runs.
+        Mode::Stopped => Contact { stopped_at_ms: Some(now_ms), ..old },
+        _ => Contact {
+            at_ms: called_ms.max(old.at_ms),
+            cursor: call.cursor.filter(|_| continues(view, call)).unwrap_or(0),
+            roster: call.roster,
+            accounts: accounts(view, site, call),
+            backlog: call.backlog,
+            skew_ms: call.now_ms.cast_signed().saturating_sub(called_ms.cast_signed()),
+            version: wire::VERSION,
+            is_settled: settled.is_some(),
+            stopped_at_ms: None,
+        },
+    };
+    let facts =
+        |it: &Contact| (it.cursor, it.roster, it.accounts, it.backlog.0, it.is_settled, it.version);
+    let has_changed = facts(&contact) != facts(&old)
+        || settled.is_some_and(|it| it.logical > site.settled.logical);
+    let (last_ms, interval_ms) = match call.mode {
+        Mode::Stopped => (old.stopped_at_ms.unwrap_or(0), heartbeat_ms(site.warn_after_ms)),
+        // A waiting call that a later one has overtaken.
+        _ if called_ms < old.at_ms => return None,
+        _ if has_changed => (old.at_ms, RECORD_INTERVAL_MS),
+        _ if called_ms == old.at_ms => return None,
+        _ => (old.at_ms, heartbeat_ms(site.warn_after_ms)),
+    };
+    let change = Box::new(SiteChange::Contact { key: site.key?, contact, settled });
+    (now_ms.abs_diff(last_ms) >= interval_ms).then(|| Command::Site { site: name.clone(), change })
+}
+
+/// The answer to a call whose requests are applied. Read `site` first, since the state must be at least as new as its position.
+pub fn answer(
+    view: &View<'_>,
+    (name, site): (&SiteId, &Site),
+    call: &Call,
+    profiles: &dyn Profiles,
+    now_ms: u64,
+) -> Result<Answer, Fault> {
+    let (moment, bounds) = (view.moment(), view.queue_bounds(&UserId::feed())?);
+    let outcomes = view.site_outcomes(name, call.after.count)?;
+    let roster = view.roster(name)?;
+    let mut page = Page::new(view, name, &roster, profiles, now_ms);
+    // A name's release must not wait behind a roster that has the next owner.
+    let heard = accounts(view, site, call);
+    // The site stores this, since the hub's record may be ahead of a restored site.
+    let mut items =
+        Vec::from_iter((call.accounts != Some(heard)).then_some(Item::AccountsAfter(heard)));
+    let changes = view.account_changes(heard)?.into_iter();
+    items.extend(changes.map(|(number, change)| Item::Account(number, change)));
+    if roster.hash() != call.roster {
+        items.push(Item::Roster(roster));
+    }
+    let are_reused = !continues(view, call);
+    let cursor =
+        call.cursor.filter(|it| !are_reused && (bounds.head - 1..=bounds.tail).contains(it));
+    let mut is_caught_up = false;
+    match cursor {
+        _ if matches!(call.mode, Mode::Replay | Mode::Stopped) => {}
+        None => items.push(Item::Reset { cursor: bounds.tail, are_reused }),
+        // These go alone, so that they arrive at once.
+        Some(_) if !items.is_empty() => {}
+        Some(cursor) if call.asks.is_empty() => {
+            is_caught_up = feed::read(&mut page, cursor, bounds.tail)?;
+        }
+        Some(_) => {
+            for ask in &call.asks {
+                if !page.is_full() && !matches!(ask.want, Want::Drop(_)) {
+                    fill::serve(&mut page, ask)?;
+                }
+            }
+        }
+    }
+    let state = page.finish()?;
+    // After a reset and before all state, so that an interrupted answer leaves the two consistent.
+    if !(items.is_empty() && state.is_empty()) && matches!(call.mode, Mode::Exchange | Mode::Wait) {
+        items.extend(view.mark().map(Item::History));
+    }
+    items.extend(state);
+    Ok(Answer { position: site.position, outcomes, items, moment: is_caught_up.then_some(moment) })
+}

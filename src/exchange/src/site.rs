@@ -1,0 +1,150 @@
+//! A site's half of the exchange.
+
+use roost_storage::Fault;
+use roost_storage::command::Command;
+use roost_storage::sites::{Item, Link, MAX_LISTED, Moment, Trouble, Want};
+use roost_storage::store::View;
+
+use crate::{Answer, Ask, Call, Mode, PAGE_BYTES, RECORD_INTERVAL_MS, heartbeat_ms};
+
+/// The most wants in one call.
+const MAX_ASKS: usize = 100;
+
+/// What a site does next.
+#[derive(Debug)]
+pub enum Step {
+    /// Commits these, in order.
+    Apply(Vec<Command>),
+    Call(Box<Outgoing>),
+}
+
+/// A call, and the link as it was then.
+#[derive(Debug, Clone)]
+pub struct Outgoing {
+    pub call: Call,
+    pub link: Link,
+}
+
+/// What the last call has shown. Forgetting it costs one more call.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Known {
+    /// The next call is a short one, so that a suspension does not wait behind a page of the outbox.
+    #[default]
+    Nothing,
+    Answered,
+    /// At this step of its link, the site has all that happened before the moment.
+    CaughtUp(u64, Moment),
+}
+
+fn commands(link: &Link, items: impl IntoIterator<Item = Item>) -> Vec<Command> {
+    (link.step..)
+        .zip(items)
+        .map(|(step, item)| Command::FromHub { step, item: Box::new(item) })
+        .collect()
+}
+
+/// The next step; `None` unless this cluster is a site.
+pub fn step(view: &View<'_>, known: Known, now_ms: u64) -> Result<Option<Step>, Fault> {
+    let Some(link) = view.link_to_hub()? else { return Ok(None) };
+    let (mut asks, mut drops) = (Vec::new(), Vec::new());
+    for want in view.wants(MAX_ASKS)? {
+        let (holding, id) = match &want {
+            Want::Drop(id) => {
+                drops.push(Item::Purge(id.clone()));
+                continue;
+            }
+            Want::Fill(id, _) => (view.holding(id)?, None),
+            Want::Message(id, seq) | Want::Past(id, seq) => {
+                (None, view.message_id((id, &link.name), *seq)?)
+            }
+            _ => (None, None),
+        };
+        asks.push(Ask { want, holding, id });
+    }
+    if !drops.is_empty() {
+        return Ok(Some(Step::Apply(commands(&link, drops))));
+    }
+    let unconfirmed = link.written.count - link.confirmed.count;
+    let settled = match known {
+        Known::CaughtUp(step, moment)
+            if step == link.step && unconfirmed == 0 && asks.is_empty() =>
+        {
+            Some(moment)
+        }
+        _ => None,
+    };
+    let mode = match settled {
+        _ if link.trouble == Some(Trouble::Diverged) => Mode::Stopped,
+        _ if link.confirmed.count < link.replays_to => Mode::Replay,
+        Some(_) => Mode::Wait,
+        None => Mode::Exchange,
+    };
+    let sends = known != Known::Nothing && mode != Mode::Stopped;
+    let oldest = view.request_at(link.confirmed.count + 1)?;
+    let call = Call {
+        mode,
+        after: link.confirmed,
+        requests: if sends { view.outbox(&link, PAGE_BYTES, now_ms)? } else { Vec::new() },
+        backlog: (unconfirmed, oldest.map_or(0, |(_, at_ms)| now_ms.saturating_sub(at_ms))),
+        now_ms,
+        history: link.history,
+        cursor: link.cursor,
+        roster: link.roster,
+        accounts: link.accounts,
+        settled,
+        asks,
+    };
+    Ok(Some(Step::Call(Box::new(Outgoing { call, link }))))
+}
+
+/// The commands for an answer, and what is known once they are committed. An answer that another has overtaken has none.
+pub fn receive(
+    view: &View<'_>,
+    sent: &Outgoing,
+    answer: Result<Answer, Trouble>,
+    now_ms: u64,
+) -> Result<(Vec<Command>, Known), Fault> {
+    let Some(link) = view.link_to_hub()?.filter(|link| link.step == sent.link.step) else {
+        return Ok((Vec::new(), Known::Answered));
+    };
+    let (mut items, mut caught_up) = (Vec::new(), None);
+    let trouble = match answer {
+        Err(trouble) => Some(trouble),
+        Ok(Answer { position, outcomes, items: state, moment }) => {
+            let continues = view.has_position(&link, position)?;
+            let last_outcome = outcomes.get(MAX_LISTED - 1).map(|(number, _)| *number);
+            let confirmed = last_outcome.unwrap_or(u64::MAX).min(position.count);
+            // Otherwise the state may lack writes that the site takes to be confirmed.
+            let takes_state =
+                continues && link.replays_to <= confirmed && confirmed == position.count;
+            let (access, state): (Vec<_>, Vec<_>) = state.into_iter().partition(is_about_access);
+            items = access;
+            if continues {
+                for (number, outcome) in outcomes.into_iter().filter(|it| it.0 <= confirmed) {
+                    let id = view.request_at(number)?.map(|(id, _)| id);
+                    items.extend(id.map(|id| Item::Outcome(id, number, outcome)));
+                }
+                let steps = (link.confirmed.count..confirmed).step_by(MAX_LISTED).skip(1);
+                let last = (confirmed != link.confirmed.count).then_some(confirmed);
+                items.extend(steps.chain(last).map(Item::Confirm));
+            }
+            if takes_state {
+                items.extend(state);
+                caught_up = moment;
+            }
+            (!continues).then_some(Trouble::Diverged)
+        }
+    };
+    let interval_ms =
+        if items.is_empty() { heartbeat_ms(link.warn_after_ms) } else { RECORD_INTERVAL_MS };
+    if trouble != link.trouble || now_ms.abs_diff(link.contact_ms) >= interval_ms {
+        items.insert(0, Item::Contact(trouble));
+    }
+    let step = link.step + items.len() as u64;
+    let known = caught_up.map_or(Known::Answered, |moment| Known::CaughtUp(step, moment));
+    Ok((commands(&link, items), known))
+}
+
+fn is_about_access(item: &Item) -> bool {
+    matches!(item, Item::Roster(_) | Item::Account(..) | Item::AccountsAfter(_))
+}

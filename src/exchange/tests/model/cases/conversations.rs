@@ -1,0 +1,163 @@
+//! Conversations that start at several places, and what comes with one when it arrives.
+
+use roost_exchange::hub::{HISTORY_MESSAGES, estimate};
+use roost_storage::command::{Actor, Command};
+use roost_storage::conversations::{ConversationUpdate, Terms};
+use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
+use roost_storage::messages::{Extras, Target};
+use roost_storage::sites::SiteChange;
+use roost_storage::users::AccessChange;
+
+use super::{HUB, MINE, SHIP, crew, sent, texts};
+use crate::world::{World, user};
+
+#[test]
+fn groups_that_are_created_at_three_places_stay_apart() {
+    let mut world = World::new(0);
+    let groups = [(HUB, "hub"), (SHIP, "ship"), (MINE, "mine")];
+    world.converge();
+    let ids = groups.map(|(place, text)| {
+        let id = world.group(place, "cat", &["fay"]);
+        world.say(place, "cat", &id, text);
+        id
+    });
+    world.converge();
+    for (id, (_, text)) in ids.iter().zip(groups) {
+        world.assert_everywhere(id, &[text]);
+    }
+}
+
+#[test]
+fn a_pair_that_starts_at_two_places_has_one_conversation() {
+    let (mut world, _) = crew();
+    let ids = [(SHIP, "ann", "dan"), (MINE, "dan", "ann")].map(|(place, by, to)| {
+        let target = Target::User(user(to));
+        sent(world.post(place, &user(by), target, by.into(), Extras::default(), None)).0
+    });
+    assert_eq!(ids[0], ids[1]);
+    world.converge();
+    assert_eq!(world.texts(HUB, &ids[0]), ["ann", "dan"]);
+    assert_eq!(world.texts(SHIP, &ids[0]), ["ann", "dan"]);
+    assert_eq!(world.texts(MINE, &ids[0]), ["dan", "ann"]);
+}
+
+#[test]
+fn a_message_for_a_names_previous_owner_does_not_reach_the_next() {
+    let (mut world, _) = crew();
+    let write = |world: &mut World, place, text: &'static str| {
+        let target = Target::User(user("fay"));
+        world.post(place, &user("ann"), target, text.into(), Extras::default(), None)
+    };
+    write(&mut world, SHIP, "old").unwrap();
+    world.converge();
+    world.access("fay", AccessChange::Delete { keeps_messages: true }).unwrap();
+    world.settle();
+    world.access("fay", AccessChange::Restore).unwrap();
+    let (id, _) = sent(write(&mut world, HUB, "new"));
+    world.converge();
+    assert_eq!(sent(write(&mut world, SHIP, "newer")).0, id);
+    world.converge();
+    assert_eq!(texts(&world.read(HUB, Some("fay"), &id)), ["new", "newer"]);
+}
+
+#[test]
+fn a_reply_to_a_missing_message_loses_its_quote_and_thread() {
+    let (mut world, id) = crew();
+    let root = Some(world.say(SHIP, "ann", &id, "spam"));
+    let extras = Extras { reply_to: root, thread: root, ..Extras::default() };
+    let target = Target::Conversation(id.clone());
+    world.post(SHIP, &user("bob"), target, "reply".into(), extras, None).unwrap();
+    world.converge();
+    world.assert_everywhere(&id, &["reply"]);
+    for place in [HUB, SHIP, MINE] {
+        let extras = world.read(place, None, &id).remove(0).more.unwrap_or_default().extras;
+        assert_eq!((extras.reply_to, extras.thread), (None, None));
+    }
+}
+
+#[test]
+fn a_late_message_leaves_earlier_ones_unread() {
+    let (mut world, id) = crew();
+    world.say(SHIP, "ann", &id, "late");
+    (0..6).for_each(|_| _ = world.say(HUB, "fay", &id, "news"));
+    world.converge();
+    for place in [HUB, SHIP] {
+        let node = world.node(place);
+        assert_eq!(node.view(|view| view.unread_in(&user("ann"), &id, node.now_ms)), 6);
+    }
+}
+
+#[test]
+fn a_conversation_arrives_with_500_messages_and_the_estimate_says_so() {
+    let (mut world, shared) = crew();
+    let id = world.group(HUB, "fay", &["gus"]);
+    world.say(HUB, "fay", &shared, "the ship has this");
+    (0..=HISTORY_MESSAGES).for_each(|n| _ = world.say(HUB, "fay", &id, &format!("{n:100}")));
+    let (name, now_ms) = (world.name_of(SHIP), world.hub.now_ms);
+    let estimate = world.hub.view(|view| estimate(view, &name, &["fay", "gus"].map(user), now_ms));
+    assert_eq!((estimate.conversations, estimate.messages, estimate.is_partial), (1, 500, false));
+    assert!((50_000..100_000).contains(&estimate.bytes), "{estimate:?}");
+    world.change_site(0, SiteChange::Add(vec![user("gus")])).unwrap();
+    world.converge();
+    assert_eq!(world.texts(SHIP, &id), world.texts(HUB, &id)[1..]);
+}
+
+#[test]
+fn a_conversation_arrives_with_30_days_and_their_times() {
+    let mut world = World::new(0);
+    let id = world.group(HUB, "fay", &[]);
+    world.say(HUB, "fay", &id, "31 days");
+    world.pass_days(2);
+    world.say(HUB, "fay", &id, "29 days");
+    world.pass_days(29);
+    world.add(&id, vec![user("ann")]);
+    world.converge();
+    assert_eq!(world.texts(SHIP, &id), ["29 days"]);
+    assert_eq!(world.read(SHIP, None, &id)[0].at_ms, world.read(HUB, None, &id)[1].at_ms);
+}
+
+#[test]
+fn a_hidden_past_stays_at_the_hub_and_is_hidden_from_later_members_at_the_site() {
+    let mut world = World::new(0);
+    let id = world.group(HUB, "fay", &[]);
+    let terms = Terms { hides_past: Some(true), ..Terms::default() };
+    world.hub.must(Command::Govern {
+        actor: Actor::Admin,
+        conversation: id.clone(),
+        version: None,
+        update: Box::new(ConversationUpdate { terms, ..ConversationUpdate::default() }),
+        governance: Box::default(),
+    });
+    for (text, next) in [("secret", "ann"), ("for Ann", "bob"), ("for both", "gus")] {
+        world.say(HUB, "fay", &id, text);
+        world.add(&id, vec![user(next)]);
+    }
+    world.converge();
+    assert_eq!(world.texts(SHIP, &id), ["for Ann", "for both"]);
+    assert_eq!(texts(&world.read(SHIP, Some("ann"), &id)), ["for Ann", "for both"]);
+    assert_eq!(texts(&world.read(SHIP, Some("bob"), &id)), ["for both"]);
+}
+
+#[test]
+fn a_large_group_is_filled_dropped_and_filled_again() {
+    let mut world = World::new(0);
+    let id = world.group(HUB, "fay", &[]);
+    for members in world.crowd(1_100).chunks(MAX_MEMBERS_PER_COMMAND) {
+        world.add(&id, members.to_vec());
+    }
+    let members = |world: &mut World| world.node(SHIP).view(|view| view.member_count(&id));
+    for text in ["first", "second"] {
+        world.add(&id, vec![user("ann")]);
+        world.converge();
+        world.say(SHIP, "ann", &id, text);
+        world.converge();
+        assert_eq!(members(&mut world), 1_102);
+        assert_eq!(world.texts(SHIP, &id), world.texts(HUB, &id));
+        world.leave("ann", &id);
+        world.converge();
+        assert_eq!((members(&mut world), world.texts(SHIP, &id).len()), (0, 0));
+    }
+    assert_eq!(world.texts(HUB, &id), ["first", "second"]);
+    world.node(SHIP).store.checkpoint().unwrap();
+    world.node(SHIP).restart();
+}

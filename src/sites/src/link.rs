@@ -1,0 +1,183 @@
+//! The job of a site's leader: it makes one call at a time, and commits what the hub answers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use roost_cluster::jobs::{self, Job};
+use roost_exchange::site::{self, Known, Outgoing, Step};
+use roost_exchange::{Answer, Mode, wire};
+use roost_outbound::Backoff;
+use roost_protocol::ErrorBody;
+use roost_storage::command::Command;
+use roost_storage::sites::{Item, Link, Outcome, Trouble};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::transport::{Failure, Https, Transport};
+use crate::{MAX_WAIT, Sites, wait_of};
+
+/// After a failure. With a connection's timeout, a link that returns is noticed within 15 seconds.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(5));
+/// Between the calls of a link that waits for an administrator of the hub, and of one whose credential has ended.
+const STOPPED_PAUSE: Duration = Duration::from_secs(10);
+const REVOKED_PAUSE: Duration = Duration::from_secs(60);
+/// The most time that a page of requests gets beyond the usual, on a very slow link.
+const MAX_EXTRA_TIME: Duration = Duration::from_secs(240);
+
+/// After refusals, so that connected authors get them before a ban hides the conversation from them.
+const REFUSAL_PAUSE: Duration = Duration::from_millis(500);
+
+fn is_refusal(command: &Command) -> bool {
+    matches!(command, Command::FromHub { item, .. } if matches!(**item, Item::Outcome(.., Outcome::Refused { .. })))
+}
+
+/// What the job remembers between calls.
+#[derive(Default)]
+struct State {
+    known: Known,
+    /// The rounds since the last one that made progress.
+    failures: u32,
+    /// For a call with requests. A buffer that drains slowly looks like a stall.
+    extra_time: Duration,
+}
+
+impl Sites {
+    /// Starts the job over HTTPS, if this cluster has become a site.
+    pub fn follow(self: &Arc<Self>) {
+        if self.transport.get().is_none() && matches!(self.link(), Ok(Some(_))) {
+            self.start_link(Box::new(Https::new(self.core.network().clone())));
+        }
+    }
+
+    /// Starts the job with this transport, unless it has started.
+    pub fn start_link(self: &Arc<Self>, transport: Box<dyn Transport>) {
+        if self.transport.set(transport).is_ok() {
+            let job = Job::on_demand("hub_link").on_leader();
+            self.core.jobs.spawn(job, Arc::clone(self), |sites| sites.run().boxed());
+        }
+    }
+
+    fn link(&self) -> Result<Option<Link>, ErrorBody> {
+        self.core.reads.read_inline(|view| view.link_to_hub())
+    }
+
+    /// Returns once the link is so, or this node no longer leads.
+    async fn until(&self, is_so: impl Fn(Option<&Link>) -> bool) {
+        let cluster = self.core.cluster();
+        loop {
+            let applied = cluster.applied();
+            if !cluster.is_leader() || self.link().is_ok_and(|link| is_so(link.as_ref())) {
+                return;
+            }
+            if cluster.wait_applied(applied + 1, Instant::now() + MAX_WAIT).await.is_err() {
+                // A node that has stopped fails at once.
+                sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+
+    async fn run(&self) {
+        let mut state = State::default();
+        while jobs::is_wanted() {
+            let result = self.round(&mut state).await;
+            let before = std::mem::replace(&mut *self.error.lock(), result.clone().err());
+            match (&result, before) {
+                (Err(why), None) => tracing::warn!("the link to the hub is down: {why}"),
+                (Ok(()), Some(_)) => tracing::info!("the link to the hub is up"),
+                _ => {}
+            }
+            if result.is_err() {
+                (state.known, state.failures) = (Known::Nothing, state.failures + 1);
+            }
+            let link = self.link().ok().flatten();
+            let pause = match link.as_ref().and_then(|link| link.trouble) {
+                Some(Trouble::Revoked) => REVOKED_PAUSE,
+                Some(_) => STOPPED_PAUSE,
+                None if state.failures > 0 => BACKOFF.pause(state.failures - 1, Duration::ZERO),
+                None => {
+                    jobs::end_step().await;
+                    continue;
+                }
+            };
+            let key = link.map(|link| link.key);
+            let joined = self.until(|link| link.map(|link| link.key) != key);
+            let _ = jobs::idle(timeout(pause, joined)).await;
+        }
+        *self.error.lock() = None;
+    }
+
+    async fn round(&self, state: &mut State) -> Result<(), String> {
+        let (known, now_ms) = (state.known, self.now_ms());
+        let step = self.core.reads.view(move |view| site::step(view, known, now_ms));
+        match step.await.map_err(|why| why.message)? {
+            None => jobs::idle(self.until(|link| link.is_some())).await,
+            Some(Step::Apply(commands)) => {
+                self.commit_all(commands).await.map_err(|why| why.message)?;
+            }
+            Some(Step::Call(outgoing)) => {
+                let Some(answer) = jobs::idle(self.call(&outgoing, state)).await else {
+                    return Ok(());
+                };
+                let answer = answer.map_err(|why| why.to_string())?;
+                self.receive(*outgoing, answer, state).await.map_err(|why| why.message)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `None` if a local write has ended the wait.
+    async fn call(
+        &self,
+        Outgoing { call, link }: &Outgoing,
+        state: &mut State,
+    ) -> Option<Result<Result<Answer, Trouble>, Failure>> {
+        let extra_time = match call.mode {
+            Mode::Wait => wait_of(link.warn_after_ms),
+            _ if call.requests.is_empty() => Duration::ZERO,
+            _ => state.extra_time,
+        };
+        let started = Instant::now();
+        let sent = self.transport.get()?.call(link, wire::encode(call), extra_time);
+        let result = tokio::select! {
+            biased;
+            result = sent => result,
+            () = self.until(|now| now != Some(link)), if call.mode == Mode::Wait => return None,
+        };
+        if !call.requests.is_empty() && matches!(result, Ok(_) | Err(Failure::Stall)) {
+            state.extra_time = MAX_EXTRA_TIME.min(started.elapsed());
+        }
+        Some(match result {
+            Ok(bytes) => Ok(match wire::decode::<Option<Answer>>(&bytes, wire::MAX_ANSWER_BYTES) {
+                Some(answer) => answer.ok_or(Trouble::Paused),
+                None => Err(Trouble::Outdated),
+            }),
+            Err(Failure::Unknown) => Ok(Err(Trouble::Revoked)),
+            Err(why) => Err(why),
+        })
+    }
+
+    async fn receive(
+        &self,
+        sent: Outgoing,
+        answer: Result<Answer, Trouble>,
+        state: &mut State,
+    ) -> Result<(), ErrorBody> {
+        self.record_contact(&sent.link.name);
+        // The hub may have confirmed requests that an earlier leader sent, and this one has not applied yet.
+        self.core.read_barrier().await?;
+        let is_held_up = !sent.call.requests.is_empty()
+            && answer.as_ref().is_ok_and(|answer| answer.position == sent.call.after);
+        let now_ms = self.now_ms();
+        let received = self.core.reads.view(move |view| site::receive(view, &sent, answer, now_ms));
+        let (mut commands, known) = received.await?;
+        let is_in_vain = commands.is_empty() && [state.known, known] == [Known::Answered; 2];
+        if let Some(last) = commands.iter().rposition(is_refusal) {
+            self.commit_all(commands.drain(..=last).collect()).await?;
+            sleep(REFUSAL_PAUSE).await;
+        }
+        self.commit_all(commands).await?;
+        state.failures = if is_held_up || is_in_vain { state.failures + 1 } else { 0 };
+        state.known = known;
+        Ok(())
+    }
+}

@@ -1,0 +1,310 @@
+//! What travels between a site and its hub. The order of variants and fields is the format of the link and of the log.
+//!
+//! Times are in milliseconds since the Unix epoch, by the sender's clock. A `seq` is the hub's, unless it is part of an ID.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use compact_str::CompactString;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{MessageId, Trouble, Want};
+use crate::codec;
+use crate::command::Reach;
+use crate::conversations::{ConversationKind, Terms};
+use crate::governance::Controls;
+use crate::members::Role;
+use crate::messages::Tone;
+use crate::model::{ConversationId, UserId};
+use crate::reactions::Reacting;
+use crate::relations::Relation;
+use crate::retention::Retention;
+use crate::store::Mark;
+use crate::users::{Deletion, UserKind};
+
+/// A place in a site's sequence of requests. The hash tells apart the sequences of a site and its restored or cloned copy.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    pub count: u64,
+    pub hash: u64,
+}
+
+impl Position {
+    /// The position after one more request. Both sides compute it, so it does not travel.
+    #[must_use]
+    pub fn after(self, user: &UserId, conversation: &ConversationId, at_ms: u64) -> Self {
+        let hash = xxh3_64(&codec::encode(&(self.hash, user, conversation, at_ms)));
+        Self { count: self.count.saturating_add(1), hash }
+    }
+}
+
+/// The part of a message that an edit replaces.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Text {
+    pub body: Bytes,
+    pub mentions: Vec<UserId>,
+    pub mention_all: bool,
+    pub data: BTreeMap<CompactString, CompactString>,
+    pub is_edited: bool,
+}
+
+/// A message that is shown.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Content {
+    pub text: Text,
+    pub content_type: Option<CompactString>,
+    pub tone: Tone,
+    pub reply_to: Option<MessageId>,
+    pub thread: Option<MessageId>,
+    /// The rest of its lifetime, in milliseconds.
+    pub ttl_ms: Option<u64>,
+}
+
+/// A write of one of a site's people.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    pub user: UserId,
+    pub conversation: ConversationId,
+    pub at_ms: u64,
+    pub action: Action,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Action {
+    /// The message has expired or was dropped. This only keeps the count.
+    Nothing,
+    /// `seq` and `hash` complete its ID. `peer` lets the hub create a direct conversation. Without content, it was recalled.
+    Send {
+        seq: u64,
+        hash: u32,
+        peer: Option<UserId>,
+        content: Option<Box<Content>>,
+    },
+    Edit(MessageId, Text),
+    Recall(MessageId),
+    React {
+        id: MessageId,
+        reaction: CompactString,
+        on: bool,
+    },
+    Create(Box<NewGroup>),
+}
+
+/// A conversation that was created at a site.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewGroup {
+    pub header: Header,
+    pub members: Vec<UserId>,
+}
+
+/// What became of a request, unless it took effect as it was.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// The filter has rewritten it, it has lost its quote or thread, or the hub had it already.
+    Adjusted,
+    Refused {
+        reason: String,
+        keeps_text: bool,
+    },
+}
+
+/// A conversation without its members and messages.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Header {
+    pub kind: ConversationKind,
+    pub name: Option<String>,
+    pub picture: Option<CompactString>,
+    pub data: BTreeMap<CompactString, CompactString>,
+    pub pinned: Vec<MessageId>,
+    pub terms: Terms,
+    pub controls: Controls,
+    pub retention: Retention,
+    pub new_ttl_ms: Option<u64>,
+    /// The last message before it was deleted and started again.
+    pub restarted_after: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberState {
+    pub role: Role,
+    /// The rest of its mute, in milliseconds.
+    pub muted_ms: u64,
+    /// The newest message when it joined.
+    pub after: u64,
+}
+
+/// A message as the hub has it now.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageCopy {
+    pub seq: u64,
+    pub id: MessageId,
+    pub state: MessageState,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MessageState {
+    /// The site has written it, and nobody has changed it.
+    Unchanged,
+    /// Without content, it was recalled or has expired.
+    Written { sender: UserId, written_at_ms: u64, content: Option<Box<Content>> },
+}
+
+/// Why a message comes down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Arrival {
+    /// It is the next of its conversation.
+    InOrder,
+    Changed,
+    /// The site has asked for it, to undo a refused change.
+    Asked,
+}
+
+/// One of a site's people.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Person {
+    pub user: UserId,
+    pub is_suspended: bool,
+    pub signed_out_ms: Option<u64>,
+    pub limits: Option<Bytes>,
+}
+
+/// All of a site's people, and the policies. It comes before any backlog.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Roster {
+    pub people: Vec<Person>,
+    pub policies: Option<Bytes>,
+}
+
+impl Roster {
+    /// What a site tells its hub to show that it is current.
+    pub fn hash(&self) -> u64 {
+        xxh3_64(&codec::encode(self))
+    }
+}
+
+/// A user's deletion, or with `None` the release of its name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountChange {
+    pub user: UserId,
+    pub deletion: Option<Deletion>,
+}
+
+/// The hub's progress on a [`Want`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    pub asked: Want,
+    pub rest: Option<Want>,
+}
+
+/// One step of a site's state. Applying one again is harmless. An item for a conversation that the site lacks is ignored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Item {
+    Message(ConversationId, MessageCopy, Arrival),
+    /// Users' reactions to a message. With `is_complete`, no others have any.
+    Reactions {
+        conversation: ConversationId,
+        id: MessageId,
+        users: Vec<Reacting>,
+        is_complete: bool,
+    },
+    /// A membership, or its end.
+    Member(ConversationId, UserId, Option<MemberState>),
+    /// All members above `after`, up to the last listed one or, with `is_last`, without a bound.
+    Members {
+        conversation: ConversationId,
+        after: Option<UserId>,
+        members: Vec<(UserId, MemberState)>,
+        is_last: bool,
+    },
+    /// Like `Header`, and creates the conversation if the site lacks it.
+    Begin(ConversationId, Box<Header>),
+    Header(ConversationId, Box<Header>),
+    /// No message up to this one follows.
+    Skip(ConversationId, u64),
+    /// The site may hold this conversation, and should fill it up to this message, or to the newest.
+    Offer(ConversationId, Option<u64>),
+    /// None of the site's people may read it any more.
+    Drop {
+        conversation: ConversationId,
+        is_deleted: bool,
+    },
+    /// The hub has never heard of this conversation.
+    Unknown(ConversationId),
+    User {
+        user: UserId,
+        profile: Option<Bytes>,
+        kind: Option<UserKind>,
+    },
+    Relation {
+        user: UserId,
+        other: UserId,
+        relation: Relation,
+    },
+    /// All of a user's relations in a range like that of `Members`.
+    Relations {
+        user: UserId,
+        after: Option<UserId>,
+        relations: Vec<(UserId, Relation)>,
+        is_last: bool,
+    },
+    Roster(Roster),
+    /// The change with this number.
+    Account(u64, AccountChange),
+    Progress(Box<Progress>),
+    /// The feed does not continue the site's cursor, so it fills everything again. After a restore of the hub, sequences `are_reused`.
+    Reset {
+        cursor: u64,
+        are_reused: bool,
+    },
+    /// The site has had the feed up to this event.
+    Cursor(u64),
+    /// The hub's history that the following items are from.
+    History(Mark),
+    /// From here on, the site itself makes the items. What became of the request with this number.
+    Outcome(ConversationId, u64, Outcome),
+    /// The hub has this many requests, which after its restore may be fewer than before.
+    Confirm(u64),
+    /// Removes the next part of a dropped conversation.
+    Purge(ConversationId),
+    /// The hub has answered, perhaps with a refusal of the link.
+    Contact(Option<Trouble>),
+    /// From the hub again: the changes of accounts continue after this one, for a new site or from a restored hub.
+    AccountsAfter(u64),
+}
+
+impl Item {
+    /// The conversation that it is about.
+    pub fn conversation(&self) -> Option<&ConversationId> {
+        match self {
+            Self::Message(id, ..)
+            | Self::Reactions { conversation: id, .. }
+            | Self::Member(id, ..)
+            | Self::Members { conversation: id, .. }
+            | Self::Begin(id, _)
+            | Self::Header(id, _)
+            | Self::Skip(id, _)
+            | Self::Offer(id, _)
+            | Self::Drop { conversation: id, .. }
+            | Self::Unknown(id)
+            | Self::Outcome(id, ..)
+            | Self::Purge(id) => Some(id),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn reach(&self) -> Reach<'_> {
+        match self {
+            Self::Members { conversation, members, .. } => {
+                Reach::Changes(conversation, members.len())
+            }
+            Self::Roster(roster) => Reach::Users(roster.people.len()),
+            item => item.conversation().map_or(Reach::Users(2), Reach::Members),
+        }
+    }
+
+    /// A site with a full disk still hears of suspensions and deletions, and empties its outbox.
+    pub(crate) fn adds(&self) -> bool {
+        matches!(self, Self::Message(_, _, Arrival::InOrder) | Self::Begin(..))
+    }
+}

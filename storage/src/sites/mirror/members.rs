@@ -1,0 +1,162 @@
+//! Applies the hub's memberships at a site.
+//!
+//! A member joins only once the site has all messages from before its stay, so a conversation that hides its past hides them here too.
+
+use std::collections::BTreeSet;
+
+use super::{Holding, live};
+use crate::members::apply::{self, Audience};
+use crate::members::query::MemberLookup as _;
+use crate::members::{MemberChange, Role, Stay, stays};
+use crate::model::{ConversationId, UserId};
+use crate::sites::{MemberState, Place, keys};
+use crate::store::lookup::Lookup as _;
+use crate::store::metadata::{self, Metadata as _};
+use crate::store::tx::{Refusal, Tx};
+use crate::users::query::DeletionLookup as _;
+use crate::{Fault, conversations, members};
+
+/// Removes a departing member's record.
+pub(crate) fn forget_stay(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    user: &UserId,
+) -> Result<(), Fault> {
+    match tx.ledger.place {
+        Some(Place::Site(_)) => metadata::put(tx, keys::hub_stay(id, user), None),
+        _ => Ok(()),
+    }
+}
+
+pub(in crate::sites) fn set_one(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    user: UserId,
+    state: Option<MemberState>,
+) -> Result<(), Refusal> {
+    let Some(held) = live(tx, id)? else { return Ok(()) };
+    match state {
+        Some(state) => set(tx, (id, held), BTreeSet::new(), vec![(user, state)]),
+        None if tx.membership(&user, id)?.is_some() => {
+            set(tx, (id, held), [user].into(), Vec::new())
+        }
+        None => Ok(()),
+    }
+}
+
+pub(in crate::sites) fn set_range(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    after: Option<&UserId>,
+    members: Vec<(UserId, MemberState)>,
+    is_last: bool,
+) -> Result<(), Refusal> {
+    let Some(held) = live(tx, id)? else { return Ok(()) };
+    let listed: BTreeSet<&UserId> = members.iter().map(|(user, _)| user).collect();
+    let (mut gone, mut after) = (BTreeSet::new(), after.cloned());
+    'pages: while let page @ [.., (last, _)] =
+        &tx.members_after(id, after.as_ref(), members.len().max(64))?[..]
+    {
+        for (user, _) in page {
+            if !is_last && listed.last().is_none_or(|last| user > last) {
+                break 'pages;
+            }
+            gone.extend((!listed.contains(user)).then(|| user.clone()));
+        }
+        after = Some(last.clone());
+    }
+    set(tx, (id, held), gone, members)
+}
+
+fn set(
+    tx: &mut Tx<'_>,
+    (id, held): (&ConversationId, Holding),
+    mut gone: BTreeSet<UserId>,
+    members: Vec<(UserId, MemberState)>,
+) -> Result<(), Refusal> {
+    let (mut joining, mut present) = (BTreeSet::new(), Vec::new());
+    for (user, state) in members {
+        if tx.deletion(&user)?.is_some_and(|it| it.successor != user) {
+            continue;
+        }
+        let is_member = tx.membership(&user, id)?.is_some();
+        let stay: u64 =
+            tx.decoded_or_default("a member's stay at the hub", &keys::hub_stay(id, &user))?;
+        // Nobody leaves a direct conversation and returns.
+        let stays = is_member && (stay == state.after || id.is_direct());
+        if is_member && !stays {
+            gone.insert(user.clone());
+        }
+        // Otherwise its own event follows those messages.
+        if !stays && state.after > held.last && !id.is_direct() {
+            continue;
+        }
+        joining.extend((!stays).then(|| user.clone()));
+        present.push((user, state));
+    }
+    remove(tx, id, &gone, true)?;
+    let head = tx.require_conversation(id)?;
+    let others = apply::ensure_capacity(tx, (id, &head), &joining)?;
+    let audience = if held.is_new {
+        Audience::Nobody
+    } else {
+        apply::check_audience(tx, others, joining.len())?
+    };
+    apply::join(tx, id, &joining, audience, Role::Member)?;
+    let mut has_changed = false;
+    for (user, state) in present {
+        if joining.contains(&user) && !id.is_direct() {
+            metadata::put_value(
+                tx,
+                keys::hub_stay(id, &user),
+                Some(&state.after).filter(|it| **it > 0),
+            )?;
+            if held.is_new {
+                let after = head.tail.saturating_sub(held.last - state.after);
+                stays::put_stay(tx, id, &user, Stay { after, to: None })?;
+            }
+        }
+        has_changed |= set_role(tx, id, &user, state)? && !joining.contains(&user);
+    }
+    // A block shows as a mute, and is not announced.
+    if has_changed && !id.is_direct() {
+        let slot = tx.conversation_slot(id)?;
+        tx.load_members(slot)?;
+        tx.write(|to| conversations::update::notify_changed(to, slot));
+    }
+    Ok(())
+}
+
+/// Returns whether the role has changed.
+fn set_role(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    user: &UserId,
+    state: MemberState,
+) -> Result<bool, Fault> {
+    let until_ms = (state.muted_ms > 0).then(|| tx.now_ms().saturating_add(state.muted_ms));
+    metadata::put_value(tx, members::keys::muted(id, user), until_ms.as_ref())?;
+    if tx.membership(user, id)?.is_none_or(|it| it.role == state.role) {
+        return Ok(false);
+    }
+    let slot = tx.conversation_slot(id)?;
+    tx.load_member_set(slot)?;
+    let member = tx.load_membership(user, id)?;
+    tx.write(|to| to.set_role(slot, (user, member), state.role));
+    Ok(true)
+}
+
+pub(super) fn remove(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    users: &BTreeSet<UserId>,
+    tells_others: bool,
+) -> Result<(), Refusal> {
+    let remaining = tx.member_set(id)?.len() - users.len();
+    let audience = if tells_others {
+        apply::check_audience(tx, remaining, users.len())?
+    } else {
+        Audience::Nobody
+    };
+    Ok(apply::remove_members(tx, id, users, MemberChange::Removed, audience)?)
+}
