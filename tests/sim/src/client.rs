@@ -7,6 +7,7 @@ mod idle;
 mod leaver;
 mod sends;
 mod members;
+mod resident;
 mod retries;
 mod streamer;
 mod toggler;
@@ -14,6 +15,7 @@ mod toggler;
 pub(crate) use editor::Editor;
 pub(crate) use idle::{IdleDevice, Messages};
 pub(crate) use leaver::{DeletionPlan, DeletionScenario, GUEST, HOST};
+pub(crate) use resident::Resident;
 pub(crate) use streamer::{LISTENER, STREAMER, Streamer, any_is_streaming, find_corrupt_stream};
 pub(crate) use toggler::toggle_member;
 

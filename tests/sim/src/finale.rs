@@ -309,7 +309,7 @@ async fn read_queue(mut client: Client, node: Host, process: u64) {
 }
 
 /// Records a node's counters, and recounts its store.
-fn status(world: &World, id: Host) {
+pub(crate) fn status(world: &World, id: Host) {
     let Some(running) = world.running(id) else { return };
     let (store, counts) = (&running.store, running.store.counts());
     let (position, digest) = store.digest();

@@ -9,7 +9,7 @@
 //! after each turn, and a [`mod@reference`] store follows the log. After the faults, all nodes must serve and agree
 //! ([`finale`]), and the clients' history ([`record`]) is checked. Some seeds add an [`epilogue`].
 //!
-//! [`shrink`] minimizes a failing seed.
+//! [`sites`] runs three such clusters as a hub and its sites. [`shrink`] minimizes a failing seed.
 //!
 //! QUIC, WebSocket, sled and the operating system are covered by the process tests instead.
 
@@ -58,6 +58,7 @@ mod epilogue;
 mod interrupted;
 mod lasting;
 mod restore;
+mod sites;
 mod run;
 mod shrink;
 mod seed_runner;
@@ -103,7 +104,10 @@ struct Arguments {
     /// Runs three voters and two replicas.
     #[arg(long)]
     replicas: bool,
-    /// So many clients.
+    /// Runs a hub and two sites.
+    #[arg(long, conflicts_with_all = ["replicas", "until_covered", "history"])]
+    sites: bool,
+    /// So many clients; with `--sites`, at each place.
     #[arg(long)]
     clients: Option<u64>,
     /// Faults end here, in milliseconds.
@@ -165,6 +169,7 @@ fn run_command(arguments: &Arguments) -> anyhow::Result<bool> {
     let settings = Settings {
         seed,
         replicas: arguments.replicas,
+        sites: arguments.sites,
         keep: arguments.keep.as_deref().map(parse_keep).transpose()?,
         clients: arguments.clients,
         until_ms: arguments.until_ms,
@@ -172,12 +177,15 @@ fn run_command(arguments: &Arguments) -> anyhow::Result<bool> {
         history: arguments.history.clone(),
     };
     if arguments.plan {
-        print_line(&format!("{:#?}", plan(&settings)));
+        print_line(&match settings.sites {
+            true => format!("{:#?}", sites::Plan::new(&settings)),
+            false => format!("{:#?}", plan(&settings)),
+        });
         return Ok(true);
     }
     let outcome = run(&settings)?;
     print_line(&format!("seed {seed}: {outcome}"));
-    if outcome.violation.is_some() {
+    if outcome.violation.is_some() || settings.sites {
         print_line(&outcome.evidence);
     } else {
         print_line(&outcome.coverage.line());

@@ -34,6 +34,7 @@ use crate::plan::{Plan, Since};
 use crate::random::Random;
 use crate::roster::{DiskCopy, Outcome};
 use crate::sessions;
+use crate::sites::LinkEnd;
 use crate::space::Disks;
 use crate::webhooks::Receiver;
 
@@ -56,6 +57,8 @@ pub(crate) struct Environment {
     /// How full their disks are.
     pub(crate) disks: Disks,
     pub(crate) bucket: SimBucket,
+    /// The cluster's ends of its links, in a run with [sites](crate::sites).
+    pub(crate) links: Vec<LinkEnd>,
 }
 
 /// A running node.
@@ -317,6 +320,7 @@ impl Node {
         };
         let edge = LocalEdge::new(cluster.clone(), hub, auth, options);
         edge.call_webhooks(environment.receiver.endpoint());
+        environment.links.iter().for_each(|end| end.attach(self.id, edge.sites(), &store));
         tokio::spawn(sessions::listen(net.clone(), self.id, edge.clone()));
         Ok((cluster, store, log, edge))
     }

@@ -250,6 +250,15 @@ impl Plan {
         plan
     }
 
+    /// Replaces the faults by those that lose no node and no dedup window, for the present nodes and time.
+    pub(crate) fn redraw_passing_faults(&mut self, random: &mut Random) {
+        self.draw_faults(random);
+        self.draw_engine_faults(random);
+        self.draw_restarts(random);
+        self.faults.retain(|it| !matches!(it.kind, Kind::Flip { .. } | Kind::Day { .. }));
+        self.faults.sort_by_key(|fault| fault.at_ms);
+    }
+
     /// How many nodes may lose what they fsynced.
     fn minority(&self) -> u64 {
         (self.nodes - self.replicas - 1) / 2

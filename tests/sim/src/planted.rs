@@ -7,6 +7,13 @@ use roost_storage::planted::Bug;
 
 use crate::print_line;
 use crate::seed_runner::{start, wait};
+use crate::shrink::RunOptions;
+
+/// The bugs that only a run with sites can show.
+const OF_SITES: [Bug; 3] =
+    [Bug::PositionWithoutWrite, Bug::StateOverUnconfirmed, Bug::UnfilteredEvent];
+/// This one needs a restored hub or site, which no run has.
+const LEFT_TO_MODEL: Bug = Bug::IdWithoutHash;
 
 /// Plants a bug in this process.
 ///
@@ -36,7 +43,7 @@ pub(crate) fn run_all(first: u64, seeds: u64, jobs: usize) -> anyhow::Result<boo
     }
     print_line("| planted bug | caught by | seeds needed |\n| --- | --- | --- |");
     let mut missed = Vec::new();
-    for bug in Bug::ALL {
+    for bug in Bug::ALL.iter().filter(|bug| **bug != LEFT_TO_MODEL) {
         match catch(*bug, first, seeds, jobs)? {
             Some((needed, rule)) => {
                 print_line(&format!("| `{}` | {rule} | {needed} |", bug.name()));
@@ -47,6 +54,7 @@ pub(crate) fn run_all(first: u64, seeds: u64, jobs: usize) -> anyhow::Result<boo
             }
         }
     }
+    print_line(&format!("left to the model of `roost-exchange`: {}", LEFT_TO_MODEL.name()));
     if !missed.is_empty() {
         print_line(&format!("missed: {}", missed.join(", ")));
     }
@@ -55,14 +63,16 @@ pub(crate) fn run_all(first: u64, seeds: u64, jobs: usize) -> anyhow::Result<boo
 
 /// How many seeds it took to catch a bug, and the rule that caught it.
 fn catch(bug: Bug, first: u64, seeds: u64, jobs: usize) -> anyhow::Result<Option<(u64, String)>> {
+    let options = RunOptions {
+        planted: Some(bug.name().to_owned()),
+        sites: OF_SITES.contains(&bug),
+        ..RunOptions::default()
+    };
     let mut begun = 0;
     while begun < seeds {
         let round = (jobs as u64).min(seeds - begun);
         let children: Vec<_> = (begun..begun + round)
-            .map(|n| {
-                let seed = (first + n).to_string();
-                start(&[seed, "--planted".to_owned(), bug.name().to_owned()])
-            })
+            .map(|n| start(&options.arguments(first + n)))
             .collect::<anyhow::Result<_>>()?;
         let mut caught = None;
         for (n, child) in (begun..).zip(children) {

@@ -82,6 +82,11 @@ impl Record {
         self.trace.violate(rule, what);
     }
 
+    /// Traces what the history does not include.
+    pub(crate) fn trace(&self, line: &str) {
+        self.trace.line(line);
+    }
+
     /// The history so far.
     pub(crate) fn take(&self) -> History {
         std::mem::take(&mut self.state.lock().history)

@@ -9,14 +9,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use roost_cluster::entry_payload;
-use roost_storage::command::{Effect, Reply};
+use roost_storage::command::{Command, Effect, Reply};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::limits::MAX_ENTRY_BYTES;
 use roost_storage::log::LogEntry;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{Payload, Store, StoreOptions};
+use roost_storage::store::{Payload, Store, StoreOptions, View};
 use roost_storage::{Fault, codec};
 
 use crate::causes::DeletionChecker;
@@ -29,6 +29,10 @@ use crate::webhooks::Receiver;
 
 /// Payload bytes that are read from a log at a time.
 const READ_BYTES: usize = 4 * 1024 * 1024;
+
+/// Sees the state after a batch, with the entry's index and the commands that were accepted.
+pub(crate) type Observer =
+    Box<dyn FnMut(&View<'_>, u64, &[(&Command, &Reply)]) -> Result<(), Fault>>;
 
 /// The reference store and its checks.
 pub(crate) struct Reference {
@@ -47,6 +51,7 @@ pub(crate) struct Reference {
     pub(crate) largest_growth: usize,
     /// Whether a leader whose clock was far behind has set the log's time back. No client need have seen that entry.
     pub(crate) was_set_back: bool,
+    pub(crate) observers: Vec<Observer>,
     /// The index of the next entry.
     next: u64,
     receiver: Receiver,
@@ -80,6 +85,7 @@ impl Reference {
             file_causes: FileDeletionChecker::default(),
             largest_growth: 0,
             was_set_back: false,
+            observers: Vec::new(),
             next: 0,
             receiver,
             coverage,
@@ -151,11 +157,16 @@ impl Reference {
         if let Some(what) = self.receiver.check_cursors(&self.store)? {
             self.trace.violate("webhooks", format!("entry {index}: {what}"));
         }
-        for (command, outcome) in batch.commands.iter().zip(applied.outcomes) {
-            let Ok(reply) = outcome else { continue };
+        let outcomes = batch.commands.iter().zip(&applied.outcomes);
+        let accepted: Vec<_> =
+            outcomes.filter_map(|(command, it)| Some((command, it.as_ref().ok()?))).collect();
+        for observer in &mut self.observers {
+            self.store.view(|view| observer(view, index, &accepted))?;
+        }
+        for (command, reply) in accepted {
             self.coverage.record_command(command);
             if let Reply::Sent { conversation, .. } | Reply::Created { conversation, .. } = reply {
-                self.conversations.insert(conversation);
+                self.conversations.insert(conversation.clone());
             }
         }
         for effect in applied.effects {

@@ -14,10 +14,10 @@ use rand::rngs::StdRng;
 use roost_checker::report::describe;
 
 use crate::coverage::Coverage;
-use crate::finale;
 use crate::plan::Plan;
 use crate::trace::{Trace, Violation};
 use crate::world::World;
+use crate::{finale, sites};
 
 /// The CPU time limit of one turn. A task that never yields stops simulated time, which the simulation cannot detect
 /// itself. A whole run takes less than a second.
@@ -34,6 +34,8 @@ pub(crate) struct Settings {
     pub(crate) seed: u64,
     /// Whether two of five nodes are replicas.
     pub(crate) replicas: bool,
+    /// Whether it has a hub and two sites.
+    pub(crate) sites: bool,
     /// Only these faults, by number; all if none are named.
     pub(crate) keep: Option<Vec<usize>>,
     /// Overrides the plan's number of clients.
@@ -144,6 +146,22 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
     let began = real_time();
     let trace = Trace::new(settings.trace.is_some());
     panics_are_violations(trace.clone());
+    let simulate = if settings.sites { sites::simulate } else { simulate_cluster };
+    let mut outcome = simulate(settings, &trace, turns)?;
+    if outcome.violation.is_some() {
+        outcome.evidence += &trace.recent();
+    }
+    if let Some(path) = &settings.trace {
+        std::fs::write(path, trace.all())?;
+    }
+    Ok(Outcome { real: real_time().saturating_sub(began), ..outcome })
+}
+
+fn simulate_cluster(
+    settings: &Settings,
+    trace: &Trace,
+    turns: Arc<AtomicU64>,
+) -> anyhow::Result<Outcome> {
     let mut world = World::new(settings.seed, plan(settings), trace.clone(), turns)?;
     trace.line(&format!("seed {}: {:?}", settings.seed, world.plan));
     world.run();
@@ -179,17 +197,11 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
     if let Some(epilogue) = world.plan.epilogue.filter(|_| trace.violation().is_none()) {
         epilogue.run(&mut world);
     }
-    if trace.violation().is_some() {
-        evidence += &trace.recent();
-    }
-    if let Some(path) = &settings.trace {
-        std::fs::write(path, trace.all())?;
-    }
     Ok(Outcome {
         violation: trace.violation(),
         hash: trace.hash(),
         simulated: Duration::from_millis(world.now_ms),
-        real: real_time().saturating_sub(began),
+        real: Duration::ZERO,
         calls,
         delivered,
         coverage,

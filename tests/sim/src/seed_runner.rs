@@ -15,6 +15,7 @@ pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Resu
     let original = RunOptions {
         planted: arguments.planted.clone(),
         replicas: arguments.replicas,
+        sites: arguments.sites,
         ..RunOptions::default()
     };
     let mut running: VecDeque<(u64, Child)> = VecDeque::new();
@@ -53,7 +54,7 @@ pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Resu
         simulated_s / 3_600.0,
         simulated_s / 3_600.0 / minutes,
     ));
-    if !uncovered.is_empty() {
+    if !uncovered.is_empty() && !arguments.sites {
         print_line(&format!(
             "never carried out under faults: {}",
             Vec::from_iter(uncovered.clone()).join(", ")

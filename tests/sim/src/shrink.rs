@@ -8,6 +8,7 @@ use crate::planted::rule;
 use crate::print_line;
 use crate::run::{Settings, plan};
 use crate::seed_runner::{start, wait};
+use crate::sites;
 
 /// Runs that shrinking may take.
 const SHRINK_RUNS: usize = 60;
@@ -27,6 +28,8 @@ pub(crate) struct RunOptions {
     pub(crate) planted: Option<String>,
     /// Whether two of five nodes are replicas.
     pub(crate) replicas: bool,
+    /// Whether it has a hub and two sites.
+    pub(crate) sites: bool,
 }
 
 impl RunOptions {
@@ -48,6 +51,7 @@ impl RunOptions {
             arguments.extend(["--planted".to_owned(), bug.clone()]);
         }
         arguments.extend(self.replicas.then(|| "--replicas".to_owned()));
+        arguments.extend(self.sites.then(|| "--sites".to_owned()));
         arguments
     }
 
@@ -73,9 +77,14 @@ pub(crate) fn shrink(seed: u64, original: RunOptions) -> anyhow::Result<()> {
         ));
         return Ok(());
     };
-    let plan = plan(&Settings { seed, replicas: original.replicas, ..Settings::default() });
-    let size =
-        Size { faults: plan.faults.len(), clients: plan.clients, until_ms: plan.faults_end_ms };
+    let settings = Settings { seed, replicas: original.replicas, ..Settings::default() };
+    let size = if original.sites {
+        let plan = sites::Plan::new(&settings);
+        Size { faults: plan.count_faults(), clients: plan.clients, until_ms: plan.faults_end_ms }
+    } else {
+        let plan = plan(&settings);
+        Size { faults: plan.faults.len(), clients: plan.clients, until_ms: plan.faults_end_ms }
+    };
     let mut runs = 0;
     let smallest = smallest(&size, original, |options| {
         runs += 1;
@@ -194,7 +203,7 @@ mod tests {
             clients: Some(2),
             until_ms: Some(4_000),
             planted: Some("no-dedup".to_owned()),
-            replicas: false,
+            ..RunOptions::default()
         };
         assert_eq!(
             options.command(7),

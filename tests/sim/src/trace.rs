@@ -28,6 +28,8 @@ pub(crate) struct Violation {
 #[derive(Clone)]
 pub(crate) struct Trace {
     state: Arc<Mutex<State>>,
+    /// Begins its lines, in a run with several clusters.
+    prefix: Arc<str>,
 }
 
 struct State {
@@ -50,7 +52,12 @@ impl Trace {
             lines: 0,
             violation: None,
         };
-        Self { state: Arc::new(Mutex::new(state)) }
+        Self { state: Arc::new(Mutex::new(state)), prefix: Arc::default() }
+    }
+
+    /// The same trace, with lines and violations that name a cluster.
+    pub(crate) fn of_place(&self, name: &str) -> Self {
+        Self { state: self.state.clone(), prefix: format!("{name}: ").into() }
     }
 
     /// The time that later lines carry.
@@ -61,7 +68,7 @@ impl Trace {
     /// Appends a line.
     pub(crate) fn line(&self, text: &str) {
         let mut state = self.state.lock();
-        let mut line = format!("{:>7} ", state.now_ms);
+        let mut line = format!("{:>7} {}", state.now_ms, self.prefix);
         line.push_str(text);
         line.push('\n');
         state.hash.update(line.as_bytes());
@@ -86,6 +93,7 @@ impl Trace {
         self.line(&format!("VIOLATION {rule}: {what}"));
         let mut state = self.state.lock();
         if state.violation.is_none() {
+            let what = format!("{}{what}", self.prefix);
             state.violation = Some(Violation { rule, what, at_ms: state.now_ms });
         }
     }

@@ -132,7 +132,13 @@ impl World {
             tasks: Vec::new(),
             backend,
             reference,
-            environment: Environment { keys, receiver, disks, bucket: Default::default() },
+            environment: Environment {
+                keys,
+                receiver,
+                disks,
+                bucket: Default::default(),
+                links: Vec::new(),
+            },
             clocks: Clocks::default(),
         };
         for process in 1..=world.plan.clients {
@@ -153,13 +159,18 @@ impl World {
     /// Runs until the faults end, or until a violation.
     pub(crate) fn run(&mut self) {
         while self.now_ms < self.plan.faults_end_ms && self.trace.violation().is_none() {
-            self.net.set_fault_free(self.now_ms < WARMUP_MS);
-            self.end_faults();
-            self.begin_faults();
-            self.test_files();
-            self.record.coverage.count(!self.active.is_empty());
-            self.turn();
+            self.turn_with_faults();
         }
+    }
+
+    /// Ends and begins the faults that are due, and takes a turn.
+    pub(crate) fn turn_with_faults(&mut self) {
+        self.net.set_fault_free(self.now_ms < WARMUP_MS);
+        self.end_faults();
+        self.begin_faults();
+        self.test_files();
+        self.record.coverage.count(!self.active.is_empty());
+        self.turn();
     }
 
     /// Heals all faults and starts every intact node.

@@ -51,6 +51,14 @@ fn three_voters_and_two_replicas_break_no_promise() {
 }
 
 #[test]
+fn a_hub_and_two_sites_break_no_promise() {
+    let first = seed_from_env(1_000).wrapping_mul(SEEDS).to_string();
+    assert_passed(&sim(&[&first, "--sites", "--seeds", "6", "--jobs", JOBS]));
+    // The hub refuses the first message of a direct conversation.
+    assert_passed(&sim(&["8045", "--sites"]));
+}
+
+#[test]
 fn every_command_and_operation_is_carried_out_under_faults() {
     assert_passed(&sim(&["1", "--seeds", COVERING_SEEDS, "--jobs", JOBS, "--until-covered"]));
 }
@@ -83,13 +91,13 @@ fn older_regression_seeds_pass() {
 #[test]
 fn a_seed_gives_the_same_trace_byte_for_byte() {
     let folder = tempfile::tempdir().unwrap();
-    for seed in ["2", "3", "10"] {
+    for seed in [&["2"][..], &["3"], &["10"], &["1", "--sites"]] {
         let traces = ["one", "two"].map(|name| {
             let path = folder.path().join(name);
-            sim(&[seed, "--trace", path.to_str().unwrap()]);
+            sim(&[seed, &["--trace", path.to_str().unwrap()]].concat());
             std::fs::read(path).unwrap()
         });
-        assert!(traces[0].len() > 10_000, "seed {seed}: a trace of {} bytes", traces[0].len());
-        assert!(traces[0] == traces[1], "seed {seed} gave two traces");
+        assert!(traces[0].len() > 10_000, "seed {seed:?}: a trace of {} bytes", traces[0].len());
+        assert!(traces[0] == traces[1], "seed {seed:?} gave two traces");
     }
 }

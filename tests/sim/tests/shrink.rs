@@ -1,4 +1,5 @@
-//! A planted bug's failing seed is shrunk, and what is printed replays the failure. The outside judge finds one too.
+//! A planted bug's failing seed is shrunk, and what is printed replays the failure. The outside judge finds one too,
+//! and so do the runs with sites.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -54,4 +55,13 @@ fn the_outside_judge_rejects_a_history_with_a_planted_bug() {
     let mut seeds = (41..=120).map(|seed: u64| seed.to_string());
     let seed = seeds.find(|seed| is_rejected(seed, &["--planted", "stale-read"]));
     assert!(!is_rejected(&seed.expect("a seed shows the bug"), &[]));
+}
+
+#[test]
+fn runs_with_sites_find_a_lost_write_and_a_leak() {
+    for (bug, rule) in [("position-without-write", "promise 3"), ("unfiltered-event", "promise 7")]
+    {
+        let (_, output) = sim(&["1", "--sites", "--seeds", "20", "--no-shrink", "--planted", bug]);
+        assert!(output.contains(&format!("VIOLATION of {rule}")), "{bug}: {output}");
+    }
 }
