@@ -42,4 +42,4 @@ const elements = await build({
 })
 writeOrCheck('bundle/elements.js', `// ${NOTICE}\n${elements.outputFiles[0].text}`)
 const { length } = gzipSync(readFileSync('bundle/elements.js'))
-if (length > 143_000) throw new Error(`the bundle has ${length} bytes with gzip, and may have 143,000`)
+if (length > 145_000) throw new Error(`the bundle has ${length} bytes with gzip, and may have 145,000`)

@@ -54,6 +54,7 @@ PICTURE_FILE = Field(
 
 CLASSES = [
     Class("Reaction", "text count mine"),
+    Class("Origin"),
     Class("Reacting", "user texts"),
     Class("ReadersPage", "read_count unread_count users more next", omit=("applied",), lists=True),
     Class(

@@ -7,7 +7,7 @@ import openapiTS, { astToString } from 'openapi-typescript'
 const ROOTS = [
   ...['UserResponse', 'Push', 'Conversation', 'ConversationEntry', 'Deletion', 'Device', 'EventsPage'],
   ...['FileUsage', 'StoredFile', 'Follower', 'Policies', 'UserEntry', 'UserPresence', 'Webhook'],
-  'UserLimits',
+  ...['Pong', 'UserLimits'],
 ]
 
 // Formats such as `int64` would only clutter the comments.

@@ -14,6 +14,7 @@ const { say } = words(
     user_taken: 'Your user name is not available here. Ask your administrator for help.',
     invitation_ended: 'This invitation was already used, or has ended. Ask for a new one.',
     guest: 'This is not possible for a guest.',
+    needs_hub: 'This can only be done on the main server.',
     archived: 'This channel is archived.',
     credentials_needed: 'You were signed out, so you must enter your password. Sign in again.',
     credentials_not_asked:
@@ -36,6 +37,7 @@ const { say } = words(
     user_taken: '你的用户名在这里不可用。请联系管理员。',
     invitation_ended: '此邀请已被使用或已失效。请索取新的邀请。',
     guest: '访客不能进行此操作。',
+    needs_hub: '此操作只能在主服务器上进行。',
     archived: '此频道已归档。',
     credentials_needed: '你已被退出登录，因此需要输入密码。请重新登录。',
     credentials_not_asked: '登录服务没有要求输入密码，可能仍保留着上一个人的会话。请选择你自己的账号。',

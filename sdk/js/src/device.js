@@ -123,7 +123,7 @@ export class Device {
     this.#noticed(notice)
   }
 
-  /** @param {{ status?: import('./types.js').Status }} notice */
+  /** @param {{ status?: import('./types.js').Status, site?: import('./types.js').Site }} notice */
   #noticed(notice) {
     const { status } = notice
     if (status) {
@@ -297,7 +297,7 @@ export class Device {
     this.logouts.flush()
     tabs.start()
     tabs.ask('status', {}).then(
-      (status) => this.isEnded || this.#noticed({ status }),
+      ({ site, ...status }) => this.isEnded || this.#noticed({ site, status }),
       () => {},
     )
     if (lead) this.#mirror(true)

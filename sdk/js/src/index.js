@@ -32,6 +32,7 @@ export { MemoryStore } from './store.js'
  * @typedef {import('./types.js').QuietHours} QuietHours
  * @typedef {import('./types.js').Relation} Relation
  * @typedef {import('./types.js').Signal} Signal
+ * @typedef {import('./types.js').Site} Site
  * @typedef {import('./types.js').Status} Status
  * @typedef {import('./types.js').Store} Store
  * @typedef {import('./types.js').Terms} Terms

@@ -66,6 +66,8 @@ export class Leader {
       Socket: WebSocket,
       isHidden: () => effort.isInBackground || tabs.areHidden,
       committed: () => storage.committed,
+      // A full outbox must not stop the queue.
+      enqueue: (entry) => device.intake.enqueue(entry).catch(() => {}),
       tell: (notice) => device.notify(notice),
       commit: (change) => this.#commit(change),
       refused: (error) => this.#refused(error),
@@ -101,7 +103,8 @@ export class Leader {
     if (what === 'watch') return sync.watch(input)
     if (what === 'media') return this.#cached(input)
     if (what === 'backlog') return this.#loaded.then(() => this.#share(input))
-    return sync.status
+    const { site } = sync.sitePoller
+    return site ? { ...sync.status, site } : sync.status
   }
 
   /** Catches up for a notification handler. Resolves with the new messages from others. @param {number} timeout_ms */
@@ -120,6 +123,7 @@ export class Leader {
     for (const messages of this.#receivers) messages.push(...newMessages(changes, this.#device.state.user))
     if (changes.messages) sync.purger.note(changes.messages)
     if (changes.outbox) sync.outbox.pump()
+    sync.sitePoller.note(changes)
     sync.adjust()
     this.#plan()
   }

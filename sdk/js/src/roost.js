@@ -21,6 +21,7 @@ import { subscribe, unsubscribe } from './push.js'
 import { randomId } from './random.js'
 import { firstData, forwarded, REGENERATE } from './reply.js'
 import { searchPage } from './search.js'
+import { isUnrelayed } from './site.js'
 import { badgeKey } from './state.js'
 import { Stream } from './stream.js'
 import { deviceChannel } from './stream-device.js'
@@ -34,6 +35,7 @@ import { inBatches } from './watches.js'
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Profile} Profile
  * @typedef {import('./types.js').Relation} Relation
+ * @typedef {import('./types.js').Site} Site
  * @typedef {import('./types.js').Store} Store
  * @typedef {import('./types.js').Status} Status
  * @typedef {import('./types.js').Terms} Terms
@@ -79,7 +81,7 @@ import { inBatches } from './watches.js'
  * @typedef {object} Events
  * @property {Message} message somebody else wrote
  * @property {Message} edit
- * @property {Place & { sender: string, at_ms: number }} recall
+ * @property {Place & { sender: string, at_ms: number, refused?: boolean }} recall with `refused`, by a site whose hub has refused it
  * @property {Place & { user: string }} read
  * @property {Place & { user: string, text: string, on: boolean, count: number }} reaction somebody reacts to a
  *   message, or no longer does; `count` do so now
@@ -122,6 +124,8 @@ const targetOf = (target) =>
 export class Roost {
   /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
   status = new Live(/** @type {Status} */ ({ state: 'connecting', durable: true }))
+  /** The site's name and progress, once a node has said that this cluster is one. @type {Live<Site | undefined>} */
+  site = new Live(/** @type {Site | undefined} */ (undefined))
 
   #outbox = new Derived(/** @type {import('./types.js').Outgoing[]} */ ([]), () => [
     ...this.#device.state.outbox.values(),
@@ -284,6 +288,11 @@ export class Roost {
       (error) => this.#settle(entry, error),
     )
     return sent
+  }
+
+  /** Whether a message is stored at this site, and has not reached the hub. The answer changes with `site`. @param {Message} message */
+  isUnrelayed(message) {
+    return isUnrelayed(this.site.value, message)
   }
 
   /** Removes a refused or waiting entry from the outbox, and cancels its uploads. @param {Message} message */
@@ -998,9 +1007,10 @@ export class Roost {
       for (const listener of [...(listeners.get(name) ?? [])]) tell(listener, event)
   }
 
-  /** @param {{ status?: Status, durable?: boolean, upload?: { id: string, sent: number, total: number }, typing?: Events['typing'], signal?: Events['signal'], damaged?: Events['damaged'], presence?: import('./presence.js').Change }} notice */
+  /** @param {{ status?: Status, site?: Site, durable?: boolean, upload?: { id: string, sent: number, total: number }, typing?: Events['typing'], signal?: Events['signal'], damaged?: Events['damaged'], presence?: import('./presence.js').Change }} notice */
   #noticed(notice) {
-    const { status, durable, typing, signal, damaged, upload } = notice
+    const { status, site, durable, typing, signal, damaged, upload } = notice
+    if (site) this.site.set(site)
     if (durable !== undefined) this.status.set({ ...this.status.value, durable })
     if (upload) this.#showUploads({ [upload.id]: upload.total ? upload.sent / upload.total : 1 })
     if (status?.state === 'online') this.#reportListeners()
@@ -1028,6 +1038,7 @@ export class Roost {
       this.#changed({ reset: true, clearsDrafts: true, settled: [...this.#device.state.outbox.keys()] })
       this.#display.forget()
       this.online.set({})
+      if (this.site.value) this.site.set(undefined)
     }
     for (const history of this.#histories.values()) history.close()
   }

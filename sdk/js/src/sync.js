@@ -18,6 +18,7 @@ import { Purger } from './purger.js'
 import { reclaimCleared } from './reclaim.js'
 import { isUnconfirmed } from './review.js'
 import { Reviewer } from './reviewer.js'
+import { keepRefused, SitePoller } from './site.js'
 import { hasNewOwner, loginOf, replayPage, takeSnapshot } from './snapshot.js'
 import { Watches } from './watches.js'
 
@@ -122,6 +123,7 @@ export class Sync {
    * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>} parts.upload
    * @param {import('./types.js').Store['page']} parts.page
    * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
+   * @param {(entry: Parameters<import('./intake.js').Intake['enqueue']>[0]) => Promise<unknown>} parts.enqueue adds to the outbox
    * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
    * @param {(error: RoostError) => Promise<void>} parts.refused the device is connected elsewhere, or its
    *   only token is not taken: stops this, unless trying again makes sense
@@ -147,6 +149,7 @@ export class Sync {
     this.#reviewer = new Reviewer(parts)
     this.purger = new Purger(parts)
     this.evictor = new Evictor(parts)
+    this.sitePoller = new SitePoller(parts)
   }
 
   // What tabs ask for
@@ -347,6 +350,7 @@ export class Sync {
       connection.request('ping', { background: isHidden }).catch((error) => connection.end(error))
     }
     if (connection) this.#acknowledge(connection)
+    this.sitePoller.plan()
     if (this.#isNeeded) return this.#resume()
     if (!this.#connection || this.#connection.why) return
     this.#leave(SUSPENDED)
@@ -400,6 +404,7 @@ export class Sync {
     this.#dialer.cancel()
     this.#reviewer.stop()
     this.purger.use()
+    this.sitePoller.use()
     this.#leave()
     this.#calls.close()
     this.#wake()
@@ -524,6 +529,7 @@ export class Sync {
         else renewal = setTimeout(renew, 5_000)
       }
       if (tokens.due() < 2 ** 31) renewal = setTimeout(renew, Math.max(1_000, tokens.due()))
+      this.sitePoller.use(connection, answer)
       this.#tellStatus({ state: 'online', node: answer.node, address: node })
       this.#calls.use(connection)
       this.#sent = [...state.outbox.values()].flatMap(({ seq, place }) => (seq ? place : []))
@@ -542,6 +548,7 @@ export class Sync {
       this.#calls.use()
       this.outbox.use()
       this.purger.use()
+      this.sitePoller.use()
       connection.end()
       this.#inbox = []
       await this.#taking
@@ -643,6 +650,7 @@ export class Sync {
     const missing = await lookups.fetchMissing(connection, items, state, this.#absent)
     const sources = { state, page: parts.page, now: () => this.#reviewer.now }
     const transaction = await lookups.transactionFor(sources, connection, items, missing, { mark, applied })
+    await keepRefused(parts, items)
     const mayHide = (/** @type {Item} */ { kind, message }) =>
       kind === 'expired' || (kind === 'recall' && message?.sender === state.user)
     await parts.commit(() => {

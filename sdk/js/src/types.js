@@ -216,6 +216,11 @@
  */
 
 /**
+ * How far a site had sent its people's writes to its hub at `checked_at_ms`, which is a node's time.
+ * @typedef {Wire['SiteProgress'] & { checked_at_ms: number }} Site
+ */
+
+/**
  * @typedef {object} Damage
  * @property {boolean} outbox whether messages that were not sent yet may be lost
  */
@@ -273,7 +278,7 @@
 
 /**
  * What the nodes push of a queue.
- * @typedef {With<Wire['Item'], { kind: string, message?: Omit<Message, 'conversation'> }>} Item
+ * @typedef {With<Wire['Item'], { kind: string, message?: Omit<Message, 'conversation'> & Pick<Wire['Recalled'], 'refused'> }>} Item
  */
 
 /**

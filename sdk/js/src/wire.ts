@@ -566,6 +566,7 @@ export interface components {
             mention_all?: boolean;
             /** For a silent reply in a quiet thread: the members who take part there, whom it alerts like a mention. */
             alerts?: components["schemas"]["Id"][];
+            origin?: components["schemas"]["Origin"];
         };
         /** Whether a message notifies. */
         Notify: {
@@ -598,6 +599,13 @@ export interface components {
             message?: components["schemas"]["Message"];
             /** What has been done since. Only the routes for reports have it. */
             now?: components["schemas"]["ReportOutcome"];
+        };
+        /** Where a message comes from that was written at another site, or at the hub. */
+        Origin: {
+            /** Its ID in its conversation at every place. It begins with the place's name and a dot. */
+            id: string;
+            /** When it was written, in milliseconds since the Unix epoch. `at_ms` is when it arrived. */
+            written_at_ms: number;
         };
         /** The text of a message so far. */
         PartialText: {
@@ -744,6 +752,13 @@ export interface components {
          * @enum {string}
          */
         PolicyScope: "anyone" | "shared" | "contacts" | "back_end";
+        /** The response to `ping`. */
+        Pong: {
+            /** The node's clock, in milliseconds since the Unix epoch. */
+            server_time_ms: number;
+            /** Present if this cluster is a site. */
+            site?: components["schemas"]["SiteProgress"];
+        };
         /** A device connected or disconnected. */
         PresencePush: {
             user: components["schemas"]["Id"];
@@ -896,6 +911,8 @@ export interface components {
             sender: components["schemas"]["Id"];
             /** When it had been sent, in milliseconds since the Unix epoch. */
             at_ms: number;
+            /** Whether this site has recalled it because its hub refused it. */
+            refused?: boolean;
         };
         /**
          * With `known`, a user can only write to, add and relate to users who exist. The default is `anyone`.
@@ -1000,6 +1017,13 @@ export interface components {
             data: {
                 [key: string]: string;
             };
+        };
+        /** How far a site has sent its people's writes to its hub. */
+        SiteProgress: {
+            /** The site's name. */
+            name: components["schemas"]["Id"];
+            /** A message without `origin` has not left the site if its `at_ms` is later than this. */
+            relayed_to_ms: number;
         };
         /** A file in a list. */
         StoredFile: {

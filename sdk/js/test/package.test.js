@@ -138,7 +138,7 @@ test("the README's first program works as it stands", async (test) => {
   await until('his answer', () => said === 'bob: hi\n')
 })
 
-test('it weighs about 53 KB, minified and compressed', async (test) => {
+test('it weighs about 54 KB, minified and compressed', async (test) => {
   const { outputFiles } = await build({
     entryPoints: [join(SDK, 'src/index.js')],
     bundle: true,
@@ -150,7 +150,7 @@ test('it weighs about 53 KB, minified and compressed', async (test) => {
   })
   const bundled = gzipSync(outputFiles[0].contents).length
   test.diagnostic(`${bundled} bytes`)
-  assert.ok(bundled < 53_500)
+  assert.ok(bundled < 54_500)
 
   // What a node serves has its comments, and each module by itself.
   const { metafile } = await build({
@@ -163,17 +163,17 @@ test('it weighs about 53 KB, minified and compressed', async (test) => {
   const modules = Object.keys(metafile.inputs).map((path) => gzipSync(readFileSync(join(SDK, path))).length)
   const served = modules.reduce((sum, bytes) => sum + bytes, 0)
   test.diagnostic(`${served} bytes in ${modules.length} modules as they are`)
-  assert.ok(served < 155_000)
+  assert.ok(served < 158_000)
 })
 
-test("the mini program's build is that of the source, which `npm run miniprogram` writes, and weighs about 71 KB", (test) => {
+test("the mini program's build is that of the source, which `npm run miniprogram` writes, and weighs about 72 KB", (test) => {
   const fresh = join(folder, 'wechat.js')
   run(process.execPath, ['build-miniprogram.js', fresh], SDK)
   const built = readFileSync(join(SDK, 'miniprogram/wechat.js'))
   assert.ok(built.equals(readFileSync(fresh)), 'run `npm run miniprogram`')
   const { length } = gzipSync(built)
   test.diagnostic(`${length} bytes, ${(length / BASELINE_BYTES).toFixed(2)} times the baseline`)
-  assert.ok(length < 71_500)
+  assert.ok(length < 72_500)
 })
 
 test('both packages of this repository are the same one', () => {

@@ -28,6 +28,7 @@ export type Progress = import('./types.js').Progress;
 export type QuietHours = import('./types.js').QuietHours;
 export type Relation = import('./types.js').Relation;
 export type Signal = import('./types.js').Signal;
+export type Site = import('./types.js').Site;
 export type Status = import('./types.js').Status;
 export type Store = import('./types.js').Store;
 export type Terms = import('./types.js').Terms;
@@ -61,6 +62,7 @@ export type SearchRange = import('./search.js').SearchRange;
  * @typedef {import('./types.js').QuietHours} QuietHours
  * @typedef {import('./types.js').Relation} Relation
  * @typedef {import('./types.js').Signal} Signal
+ * @typedef {import('./types.js').Site} Site
  * @typedef {import('./types.js').Status} Status
  * @typedef {import('./types.js').Store} Store
  * @typedef {import('./types.js').Terms} Terms

@@ -9,6 +9,7 @@ export type Member = import('./types.js').Member;
 export type Message = import('./types.js').Message;
 export type Profile = import('./types.js').Profile;
 export type Relation = import('./types.js').Relation;
+export type Site = import('./types.js').Site;
 export type Store = import('./types.js').Store;
 export type Status = import('./types.js').Status;
 export type Terms = import('./types.js').Terms;
@@ -115,9 +116,13 @@ export type Events = {
      */
     message: Message;
     edit: Message;
+    /**
+     * with `refused`, by a site whose hub has refused it
+     */
     recall: Place & {
         sender: string;
         at_ms: number;
+        refused?: boolean;
     };
     read: Place & {
         user: string;
@@ -172,6 +177,8 @@ export declare class Roost {
     files: Files;
     /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
     status: Live<Status>;
+    /** The site's name and progress, once a node has said that this cluster is one. @type {Live<Site | undefined>} */
+    site: Live<Site | undefined>;
     /** The writes that wait or have failed, in order. @type {Live<import('./types.js').Outgoing[]>} */
     outbox: Live<import('./types.js').Outgoing[]>;
     /** The uploaded part of the outbox's local files, from 0 to 1, by file ID. @type {Live<Record<string, number>>} */
@@ -216,6 +223,8 @@ export declare class Roost {
      * @returns {Promise<Message>}
      */
     forward({ body, body_base64, content_type, files, data }: Message, target: Target | string, options?: WriteOptions): Promise<Message>;
+    /** Whether a message is stored at this site, and has not reached the hub. The answer changes with `site`. @param {Message} message */
+    isUnrelayed(message: Message): boolean;
     /** Removes a refused or waiting entry from the outbox, and cancels its uploads. @param {Message} message */
     discard({ place }: Message): Promise<void>;
     draft(target: Target): Promise<import('./types.js').Draft | undefined>;

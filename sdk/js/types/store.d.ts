@@ -44,6 +44,7 @@ export declare class MemoryStore implements Store {
         version?: number;
         mention_all?: boolean;
         alerts?: import("./wire.js").components["schemas"]["Id"][];
+        origin?: import("./wire.js").components["schemas"]["Origin"];
         place: number;
         conversation: string;
         seq: number;

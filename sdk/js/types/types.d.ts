@@ -340,6 +340,9 @@ export type Status = {
      */
     durable?: boolean;
 };
+export type Site = Wire['SiteProgress'] & {
+    checked_at_ms: number;
+};
 export type Damage = {
     /**
      * whether messages that were not sent yet may be lost
@@ -460,7 +463,7 @@ export type Changes = {
 };
 export type Item = With<Wire['Item'], {
     kind: string;
-    message?: Omit<Message, 'conversation'>;
+    message?: Omit<Message, 'conversation'> & Pick<Wire['Recalled'], 'refused'>;
 }>;
 export type Store = {
     load: () => Promise<Stored>;
@@ -718,6 +721,10 @@ export type Folder = {
  * @property {boolean} [durable] false while something is only in memory, since the store fails or there is none
  */
 /**
+ * How far a site had sent its people's writes to its hub at `checked_at_ms`, which is a node's time.
+ * @typedef {Wire['SiteProgress'] & { checked_at_ms: number }} Site
+ */
+/**
  * @typedef {object} Damage
  * @property {boolean} outbox whether messages that were not sent yet may be lost
  */
@@ -770,7 +777,7 @@ export type Folder = {
  */
 /**
  * What the nodes push of a queue.
- * @typedef {With<Wire['Item'], { kind: string, message?: Omit<Message, 'conversation'> }>} Item
+ * @typedef {With<Wire['Item'], { kind: string, message?: Omit<Message, 'conversation'> & Pick<Wire['Recalled'], 'refused'> }>} Item
  */
 /**
  * A device's persistent state. Each `commit` is atomic.

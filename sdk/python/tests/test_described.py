@@ -218,6 +218,8 @@ def differences(api: Json) -> list[str]:
     node.described["Member"] = node.described["Membership"] = (
         node.described["Member"] | node.described["Membership"]
     )
+    # A sampled `recall` item may have either kind of message.
+    node.used["Message"].discard("refused")
     # An event keeps all its fields.
     node.used["Event"] |= node.described["Event"]
     found = []

@@ -554,7 +554,8 @@ final class Message {
     notify = json['notify'] == null ? false : json['notify'] as bool,
     version = json['version'] == null ? 0 : json['version'] as int,
     mentionAll = json['mention_all'] == null ? false : json['mention_all'] as bool,
-    alerts = json['alerts'] == null ? const [] : List<String>.unmodifiable((json['alerts'] as List<Object?>).map((it) => it as String));
+    alerts = json['alerts'] == null ? const [] : List<String>.unmodifiable((json['alerts'] as List<Object?>).map((it) => it as String)),
+    origin = json['origin'] == null ? null : Origin.fromJson(json['origin'] as Json);
 
   /// Its sequence in the conversation.
   final int seq;
@@ -628,6 +629,8 @@ final class Message {
   /// For a silent reply in a quiet thread: the members who take part there, whom it alerts like a
   /// mention.
   final List<String> alerts;
+
+  final Origin? origin;
 }
 
 /// A conversation's permissions. An omitted one has its default.
@@ -860,6 +863,20 @@ final class Attachment {
 
   /// Present, and true, if it has a thumbnail.
   final bool thumbnail;
+}
+
+/// Where a message comes from that was written at another site, or at the hub.
+final class Origin {
+  /// Ignores unknown fields.
+  Origin.fromJson(Json json) :
+    id = json['id'] as String,
+    writtenAtMs = json['written_at_ms'] as int;
+
+  /// Its ID in its conversation at every place. It begins with the place's name and a dot.
+  final String id;
+
+  /// When it was written, in milliseconds since the Unix epoch. `at_ms` is when it arrived.
+  final int writtenAtMs;
 }
 
 /// Who has a permission. `admins` includes the owner.

@@ -7,6 +7,7 @@ import { openForward } from './forward.js'
 import { callHostPage } from './outlets.js'
 import { openReactions, openReaders } from './receipts.js'
 import { openReport } from './report.js'
+import { hubFilesOf } from './site.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
@@ -49,6 +50,7 @@ export function actionsFor(context, pane, row) {
   const { conversation, seq, sender } = message
   const { may, pinned } = model
   const stored = model.stored && model.isMember
+  const isCopyable = !message.system && !message.streaming && !hubFilesOf(say, message).length
   const linkOf = context.host.extension('linkOf')
   const copyLink = async () => linkOf && copy(linkOf({ conversation, thread: message.thread, seq }))
   const report = () => {
@@ -87,7 +89,7 @@ export function actionsFor(context, pane, row) {
     [may.regenerate, 'regenerate', 'again', 'regenerate', () => pane.attempt(client.regenerate(row.message))],
     [
       // A chat without a list stays in its conversation.
-      stored && !message.system && !message.streaming && context.host.partner,
+      stored && isCopyable && context.host.partner,
       'forward',
       'forward',
       'forward',
@@ -117,7 +119,7 @@ export function actionsFor(context, pane, row) {
       () => openReactions(context, message),
     ],
     [stored && !message.system, 'whoRead', 'check', 'who-read', () => openReaders(context, message)],
-    [stored && !model.mine && !message.system, 'report', 'flag', 'report', report],
+    [stored && !model.mine && !message.system && !context.site, 'report', 'flag', 'report', report],
     [may.recall, 'recall', 'undo', 'recall', recall],
   ]
   return candidates

@@ -55,9 +55,10 @@ export function announcer(context, shouldAnnounce) {
       if (on && user !== client.user)
         announce(conversation, () => say('reacted', { name: nameOf(user), text }))
     }),
-    on('recall', ({ conversation, sender }) => {
+    on('recall', ({ conversation, sender, refused }) => {
       element.replaceChildren()
-      announce(conversation, () => say('tookBack', { name: nameOf(sender) }))
+      const refusal = sender === client.user ? 'whyHubRefused' : 'gone'
+      announce(conversation, () => say(refused ? refusal : 'tookBack', { name: nameOf(sender) }))
     }),
   )
   return element

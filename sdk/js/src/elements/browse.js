@@ -59,6 +59,7 @@ export function openBrowse(context, list) {
         h('small', {}, notes.filter(Boolean).join(' · ')),
       ),
       !joined &&
+        !context.site &&
         !terms?.archived &&
         button(say('joinAction'), () => attempt(join(id)), {
           part: 'join-channel',

@@ -71,6 +71,7 @@ export class Context {
     this.searchable = searchable(client)
     this.overdue = new Overdue(this.changed)
     this.onClose(this.searchable.subscribe(this.changed), onNewDay(this.changed))
+    if (client.site) this.onClose(client.site.subscribe(this.changed))
     if (client.outbox)
       this.onClose(client.outbox.subscribe(this.overdue.update), () => this.overdue.update([]))
   }
@@ -107,6 +108,11 @@ export class Context {
 
   /** Makes a request if the client is `connected`. @template T @param {() => Promise<T>} request */
   online = (request) => this.connected().then(request)
+
+  /** Set if the cluster is a site, where much needs the hub. An observer does not know. */
+  get site() {
+    return this.client.site?.value
+  }
 
   /** The locale, for dates and numbers. */
   get locale() {

@@ -14,6 +14,8 @@ const REASONS = {
   banned: 'whyBanned',
   archived: 'whyArchived',
   guest: 'whyGuest',
+  needs_hub: 'whyNeedsHub',
+  refused_by_hub: 'whyHubRefused',
   reply_stopped: 'whyReplyEnded',
   reply_restarted: 'whyReplyEnded',
   uploads_off: 'noFiles',

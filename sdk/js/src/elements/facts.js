@@ -7,6 +7,7 @@ import { changeText, importedChangeText } from './changes.js'
 import { summaryOf } from './file-words.js'
 import { formatOf, plainTextOf } from './markdown.js'
 import { isAddressed, isStored, may, mayChange, mayStop } from './rights.js'
+import { hubFilesOf, waitsAt } from './site.js'
 import { dayOf, sameDay } from './time.js'
 import { aliasesOf, EVERYBODY } from './typed.js'
 
@@ -37,6 +38,7 @@ const GROUP_GAP_MS = 5 * 60_000
  * @property {boolean} isMember whether the user is one, and not only reading
  * @property {{ place: number, label: import('./words.js').Key }[]} waiting the writes about it that are overdue
  * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop' | 'regenerate', boolean>} may what the user may do
+ * @property {string} waitsAt the name of the site that it has not left
  * @property {boolean} isNewest
  * @property {ReturnType<typeof formatOf>} format
  * @property {import('./links.js').Mention[]} mentions
@@ -154,6 +156,7 @@ export function rowModelOf(context, messages, index, view) {
         isRegenerable(message) &&
         isAddressed(messages, index, user, view),
     },
+    waitsAt: waitsAt(context, message),
     isNewest: !after && !moreNewer,
     format: formatOf(context, message),
     mentions: change ? [] : mentionsOf(context, message),
@@ -234,6 +237,7 @@ export const textOf = (context, message) =>
   (isChange(message) && changeText(context, message)) ||
   (plainTextOf(context, message) ?? bodyOf(context.say, message)) ||
   summaryOf(context.say, message.files) ||
+  hubFilesOf(context.say, message).join(', ') ||
   statusOf(context.say, message)
 
 /** The body, or a placeholder with the size of a binary body. @param {Say} say @param {Message} message */

@@ -151,6 +151,12 @@ export const MESSAGE_STYLE = `
   font-size: 1em;
 }
 
+.unrelayed {
+  padding-block: 1px 3px;
+  font-size: 0.78em;
+  overflow-wrap: anywhere;
+}
+
 .mine .waiting {
   text-align: var(--_end);
 }

@@ -1,6 +1,7 @@
 // Renders one message's row: dividers (date, removed messages), the sender, the bubble, delivery ticks and actions.
 
 import { localFiles } from '../local-files.js'
+import { REFUSED_BY_HUB } from '../site.js'
 import { actionsFor, pageActionsFor, reactionsFor } from './actions.js'
 import { drawSources, reactionsOf, statusOf } from './assistant.js'
 import { AttachmentsView } from './attached.js'
@@ -15,6 +16,7 @@ import { drawMarkdown } from './markdown.js'
 import { openMenu } from './menu.js'
 import { drawAvatar, drawName } from './portrait.js'
 import { h, render } from './render.js'
+import { hubFilesOf, writtenText } from './site.js'
 import { timeOf } from './time.js'
 
 /**
@@ -209,6 +211,8 @@ export class MessageRow {
       ),
       message.error ? this.#sendError() : message.limited && this.#limitNotice(message.limited),
       model.waiting.length && h('div', { class: 'waiting', part: 'waiting' }, ...this.#waitingNotices()),
+      model.waitsAt &&
+        h('p', { class: 'waiting unrelayed', part: 'unrelayed' }, say('unrelayed', { site: model.waitsAt })),
       gapDivider(model.missingAfter),
     ])
     if (hadFocus && !hasFocus(node)) node.focus({ preventScroll: true })
@@ -226,6 +230,8 @@ export class MessageRow {
     const details = [
       model.author && say('forwardedFrom', { name: model.author }),
       bodyOf(say, message) && summaryOf(say, message.files),
+      ...(bodyOf(say, message) ? hubFilesOf(say, message) : []),
+      writtenText(context, message),
       timeOf(context, message),
       message.system && say('system'),
       message.streaming && say('streaming'),
@@ -234,6 +240,7 @@ export class MessageRow {
       model.edited && say('edited'),
       message.error ? sendErrorText(say, message) : model.tick && say(model.tick),
       ...model.waiting.map(({ label }) => say(label)),
+      model.waitsAt && say('unrelayed', { site: model.waitsAt }),
       model.quote?.name && say('answers', { name: model.quote.name }),
       thread,
       ...reactionsOf(message).map(({ text, count }) => `${text} ${count}`),
@@ -280,6 +287,7 @@ export class MessageRow {
     const modifiers = `${custom ? ' custom' : ''}${mentions.some(({ isMe }) => isMe) ? ' mentioned' : ''}`
     const textClasses = `text${blocks ? ' markdown' : ''}${blocks?.length === 1 && context.writesMarkdown ? ' single' : ''}${message.streaming && message.body ? ' growing' : ''}${model.format === 'pending' ? ' pending' : ''}`
     const namesake = context.namesakeId(message.sender)
+    const written = writtenText(context, message)
     const jump = () => this.#pane.jump(message.reply_to ?? 0)
     return h(
       'div',
@@ -297,6 +305,7 @@ export class MessageRow {
           icon('forward', 14),
           say('forwardedFrom', { name: model.author }),
         ),
+      written && h('p', { class: 'origin', part: 'written' }, written),
       quote &&
         h(
           'button',
@@ -312,6 +321,7 @@ export class MessageRow {
         ),
       status && h('p', { class: 'status', part: 'status', dir: 'auto' }, this.#dots, h('span', {}, status)),
       custom ?? this.#files.draw(message),
+      ...hubFilesOf(say, message).map((text) => h('p', { class: 'origin', part: 'hub-file' }, text)),
       h(
         'div',
         { class: 'content', dir: 'auto' },
@@ -411,14 +421,16 @@ export class MessageRow {
   #sendError() {
     const [{ client, say }, pane, { message, model }] = [this.#context, this.#pane, this]
     const action = (/** @type {string} */ part) => ({ class: 'text-button', part })
+    // This device may never have had the text of a message that a hub has refused.
+    const mayResend = model.may.write && !(message.error_reason === REFUSED_BY_HUB && message.body === '')
     return h(
       'div',
       { class: 'error' },
       h('p', {}, sendErrorText(say, message)),
-      model.may.write &&
+      mayResend &&
         message.body !== undefined &&
         button(say('edit'), () => pane.rewrite(message), action('rewrite')),
-      model.may.write && button(say('resend'), () => pane.resend(message), action('resend')),
+      mayResend && button(say('resend'), () => pane.resend(message), action('resend')),
       !model.may.write &&
         message.body &&
         button(say('copyText'), () => pane.attempt(copy(message.body ?? '')), action('copy')),

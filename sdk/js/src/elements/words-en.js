@@ -126,6 +126,8 @@ export const en = {
   whyForbidden: 'You do not have permission.',
   whyBlocked: 'You are blocked.',
   whyStorage: 'This browser cannot store it.',
+  whyNeedsHub: 'This can only be done on the main server.',
+  whyHubRefused: 'The main server refused this message, so others no longer see it.',
   whyOffline: 'There is no connection, so nothing was changed.',
   whyOther: 'Try again later.',
 
@@ -284,6 +286,10 @@ export const en = {
   forwardedFrom: 'Forwarded from {name}',
 
   waitingForward: 'Waiting to forward it to {title}…',
+  unrelayed: 'Not yet sent from {site}',
+  writtenAt: 'Written at {time}',
+  writtenOn: 'Written on {date} at {time}',
+  fileAtHub: 'File on the main server: {name}',
   waitingEdit: 'Waiting to save this edit…',
   waitingRecall: 'Waiting to recall it. Others still see it.',
   waitingReaction: 'Waiting to send your reaction…',

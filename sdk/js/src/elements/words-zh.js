@@ -127,6 +127,8 @@ export const zh = {
   whyForbidden: '您没有权限。',
   whyBlocked: '对方不接收您的消息。',
   whyStorage: '此浏览器无法保存。',
+  whyNeedsHub: '此操作只能在主服务器上进行。',
+  whyHubRefused: '主服务器拒绝了这条消息，其他人已看不到它。',
   whyOffline: '没有连接，未做任何更改。',
   whyOther: '请稍后重试。',
 
@@ -283,6 +285,10 @@ export const zh = {
   forwardedFrom: '转发自 {name}',
 
   waitingForward: '正在等待转发给 {title}…',
+  unrelayed: '尚未从 {site} 发出',
+  writtenAt: '写于 {time}',
+  writtenOn: '写于 {date} {time}',
+  fileAtHub: '主服务器上的文件：{name}',
   waitingEdit: '正在等待保存此次编辑…',
   waitingRecall: '正在等待撤回，其他人仍能看到。',
   waitingReaction: '正在等待发送您的回应…',

@@ -31,6 +31,8 @@ export declare class Context {
     connected(): Promise<void>;
     /** Makes a request if the client is `connected`. @template T @param {() => Promise<T>} request */
     online: <T>(request: () => Promise<T>) => Promise<T>;
+    /** Set if the cluster is a site, where much needs the hub. An observer does not know. */
+    get site(): import("../types.js").Site | undefined;
     /** The locale, for dates and numbers. */
     get locale(): string;
     /** Whether what the user types is sent as Markdown. */

@@ -39,6 +39,7 @@ export declare class RoostElement extends Base {
         archiveTitle: string;
         archiveText: string;
         unarchive: string;
+        joinAtHub: string;
         whyArchived: string;
         whyGuest: string;
         makeOwner: string;
@@ -190,6 +191,8 @@ export declare class RoostElement extends Base {
         whyForbidden: string;
         whyBlocked: string;
         whyStorage: string;
+        whyNeedsHub: string;
+        whyHubRefused: string;
         whyOffline: string;
         whyOther: string;
         searchAll: string;
@@ -337,6 +340,10 @@ export declare class RoostElement extends Base {
         forwarded: string;
         forwardedFrom: string;
         waitingForward: string;
+        unrelayed: string;
+        writtenAt: string;
+        writtenOn: string;
+        fileAtHub: string;
         waitingEdit: string;
         waitingRecall: string;
         waitingReaction: string;

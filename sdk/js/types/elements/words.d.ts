@@ -24,6 +24,7 @@ export declare const ENGLISH: {
     archiveTitle: string;
     archiveText: string;
     unarchive: string;
+    joinAtHub: string;
     whyArchived: string;
     whyGuest: string;
     makeOwner: string;
@@ -175,6 +176,8 @@ export declare const ENGLISH: {
     whyForbidden: string;
     whyBlocked: string;
     whyStorage: string;
+    whyNeedsHub: string;
+    whyHubRefused: string;
     whyOffline: string;
     whyOther: string;
     searchAll: string;
@@ -322,6 +325,10 @@ export declare const ENGLISH: {
     forwarded: string;
     forwardedFrom: string;
     waitingForward: string;
+    unrelayed: string;
+    writtenAt: string;
+    writtenOn: string;
+    fileAtHub: string;
     waitingEdit: string;
     waitingRecall: string;
     waitingReaction: string;

@@ -6,7 +6,7 @@ device missed. Match on the class, or on `kind`.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from roost_im.values import Json
@@ -50,6 +50,8 @@ class RecallItem:
     sender: str
     count: int = 1
     kind: Literal["recall"] = "recall"
+    refused: bool = field(default=False, kw_only=True)
+    """Whether a site has recalled it because its hub refused it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,7 +207,8 @@ def parse_notice(push: Json) -> Notice | None:
 
 def _recall(seq: int, count: int, item: Json) -> Item:
     message = item["message"]
-    return RecallItem(seq, item["conversation"], message["seq"], message["sender"], count)
+    fields = (seq, item["conversation"], message["seq"], message["sender"], count)
+    return RecallItem(*fields, refused=message.get("refused", False))
 
 
 def _read(seq: int, count: int, item: Json) -> Item:

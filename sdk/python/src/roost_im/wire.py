@@ -79,6 +79,21 @@ class Reaction:
 
 
 @dataclass(frozen=True, slots=True)
+class Origin:
+    """Where a message comes from that was written at another site, or at the hub."""
+
+    id: str
+    """Its ID in its conversation at every place. It begins with the place's name and a dot."""
+    written_at_ms: int
+    """When it was written, in milliseconds since the Unix epoch. `at_ms` is when it arrived."""
+
+    @classmethod
+    def parse(cls, found: Json) -> Origin:
+        """Converts its JSON object."""
+        return cls(found["id"], found["written_at_ms"])
+
+
+@dataclass(frozen=True, slots=True)
 class Reacting:
     """One member's reactions to a message."""
 
@@ -168,6 +183,7 @@ class Message:
     """For a silent reply in a quiet thread: the members who take part there, whom it alerts like
     a mention.
     """
+    origin: Origin | None = field(default=None, kw_only=True)
 
     @property
     def text(self) -> str:
@@ -211,6 +227,7 @@ class Message:
             version=message.get("version", 0),
             mention_all=message.get("mention_all", False),
             alerts=tuple(message.get("alerts", ())),
+            origin=None if (value := message.get("origin")) is None else Origin.parse(value),
         )
 
 

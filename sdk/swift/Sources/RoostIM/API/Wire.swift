@@ -474,6 +474,7 @@ public struct Message: JSONConvertible, Hashable {
     public var mentionAll: Bool { json.get("mention_all") ?? false }
     /// For a silent reply in a quiet thread: the members who take part there, whom it alerts like a mention.
     public var alerts: [String] { json.get("alerts") ?? [] }
+    public var origin: Origin? { json.get("origin") }
 
     init(unchecked json: JSON) { self.json = json }
 
@@ -693,6 +694,26 @@ public struct Attachment: JSONConvertible, Hashable {
         guard String(json: json["name"]) != nil else { return nil }
         guard String(json: json["content_type"]) != nil else { return nil }
         guard Int(json: json["size"]) != nil else { return nil }
+        self.json = json
+    }
+}
+
+/// Where a message comes from that was written at another site, or at the hub.
+public struct Origin: JSONConvertible, Hashable {
+    /// All fields, including those from later versions.
+    public internal(set) var json: JSON
+    /// Its ID in its conversation at every place. It begins with the place's name and a dot.
+    public var id: String { json.get("id") ?? "" }
+    /// When it was written, in milliseconds since the Unix epoch. `at_ms` is when it arrived.
+    public var writtenAtMs: Int { json.get("written_at_ms") ?? 0 }
+
+    init(unchecked json: JSON) { self.json = json }
+
+    /// Fails if a required field is missing or has another type.
+    public init?(json: JSON) {
+        guard case .object = json else { return nil }
+        guard String(json: json["id"]) != nil else { return nil }
+        guard Int(json: json["written_at_ms"]) != nil else { return nil }
         self.json = json
     }
 }

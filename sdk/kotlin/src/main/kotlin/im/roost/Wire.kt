@@ -642,6 +642,7 @@ public data class Message internal constructor(
     val mentionAll: Boolean,
     /** For a silent reply in a quiet thread: the members who take part there, whom it alerts like a mention. */
     val alerts: List<String>,
+    val origin: Origin?,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -672,6 +673,7 @@ public data class Message internal constructor(
             json.value("version")?.let { (it as Number).toLong() } ?: 0,
             json.value("mention_all")?.let { it as Boolean } ?: false,
             json.value("alerts")?.let { (it as JSONArray).elements().map { it as String } } ?: emptyList(),
+            json.value("origin")?.let { Origin.fromJson(it as JSONObject) },
         )
     }
 }
@@ -912,6 +914,24 @@ public data class Attachment internal constructor(
             json.value("height")?.let { (it as Number).toLong() },
             json.value("duration_ms")?.let { (it as Number).toLong() },
             json.value("thumbnail")?.let { it as Boolean } ?: false,
+        )
+    }
+}
+
+/** Where a message comes from that was written at another site, or at the hub. */
+@ConsistentCopyVisibility
+public data class Origin internal constructor(
+    /** Its ID in its conversation at every place. It begins with the place's name and a dot. */
+    val id: String,
+    /** When it was written, in milliseconds since the Unix epoch. `at_ms` is when it arrived. */
+    val writtenAtMs: Long,
+) {
+    public companion object {
+        /** Ignores unknown fields. */
+        @JvmStatic
+        public fun fromJson(json: JSONObject): Origin = Origin(
+            json.get("id") as String,
+            (json.get("written_at_ms") as Number).toLong(),
         )
     }
 }

@@ -1,0 +1,127 @@
+// The chat page at a site whose link to its hub is cut and restored.
+
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Backend } from '../../../sdk/js/src/backend.js'
+import { SITE_POLL_MS } from '../../../sdk/js/src/site.js'
+import { Cluster } from '../../../sdk/js/test/cluster.js'
+import { relayTo } from '../../../sdk/js/test/launcher.js'
+import { ALL, audit, until, visit } from '../support.js'
+import { accept, connection, openChat, sees, setUpTeam, write } from './support.js'
+
+/** @typedef {import('playwright-core').Page} Page */
+
+const { browser, cluster: ship, invite } = await setUpTeam(1)
+const hub = await Cluster.start(1)
+after(() => hub.stop())
+await hub.upgraded()
+const link = await relayTo(hub.addresses[0])
+const ashore = new Backend({ nodes: hub.addresses, token: hub.token('ops', '1h', '--admin') })
+after(() => ashore.close())
+
+const people = ['Ann', 'Ben', 'Cleo'].map((name) => ({ user: name.toLowerCase(), name }))
+await hub.call('POST', '/v1/sign-in/invitations', { people })
+for (const { user, name } of people) await hub.act(user, 'set_profile', { name })
+/** @param {string} name @returns {Promise<string>} */
+const group = async (name) =>
+  (await hub.act('cleo', 'create_conversation', { kind: 'group', name, members: ['ann', 'ben'] }))
+    .conversation
+const [crew, deck, office] = [await group('Crew'), await group('Deck'), await group('Office')]
+const { invitation } = await hub.call('POST', '/v1/sites/ship/invitation', {
+  urls: [`https://${link.address}`],
+})
+await hub.call('POST', '/v1/sites/ship/people', { users: ['ann', 'ben'] })
+await ship.call('PUT', '/v1/hub', { invitation })
+await until('the site has its conversations', () =>
+  ship.act('ann', 'conversations').then(
+    ({ conversations }) => conversations.length === 3,
+    () => false,
+  ),
+)
+
+/** @param {string} title @param {import('playwright-core').BrowserContextOptions} [options] */
+async function annIn(title, options) {
+  const page = await accept(await visit(browser, await invite('ann'), options), 'Ann')
+  await openChat(page, title)
+  return page
+}
+
+/** @param {Page} page */
+const marksIn = (page) => page.locator('[part~=unrelayed]')
+
+/** The texts that the hub has. @param {string} conversation @returns {Promise<string[]>} */
+const atHub = async (conversation) =>
+  (await hub.act('cleo', 'history', { conversation })).messages.map((/** @type {any} */ { body }) => body)
+
+test('a message says that it has not left the site, but only while the link is cut', async () => {
+  const page = await annIn('Crew')
+  await write(page, 'Leaving port')
+  for (const end = Date.now() + 2 * SITE_POLL_MS; Date.now() < end; await sleep(20))
+    assert.equal(await marksIn(page).count(), 0)
+  assert.deepEqual(await atHub(crew), ['Leaving port'])
+
+  await link.cut()
+  await write(page, 'Out at sea')
+  await ship.act('ben', 'send', { conversation: crew, body: 'No signal here' })
+  await hub.act('cleo', 'send', { conversation: crew, body: 'Safe trip' })
+  await until('both are marked', async () => (await marksIn(page).count()) === 2)
+  await page.reload()
+  const second = await page.context().newPage()
+  await second.goto(page.url())
+  for (const tab of [page, second]) {
+    await connection(tab, 'online')
+    await tab.getByRole('article', { name: /Out at sea.*Not yet sent from .?ship/ }).waitFor()
+    assert.equal(await marksIn(tab).count(), 2)
+  }
+  await audit(page, 'site-cut')
+
+  // A message that is over a minute late says when it was written.
+  if (ALL) await sleep(61_000)
+  await link.mend()
+  await sees(page, 'Safe trip')
+  for (const tab of [page, second]) await until('no mark', async () => !(await marksIn(tab).count()))
+  assert.deepEqual(await atHub(crew), ['Leaving port', 'Safe trip', 'Out at sea', 'No signal here'])
+  assert.equal(await page.locator('[part~=written]').count(), Number(ALL))
+  if (ALL) await audit(page, 'site-late')
+})
+
+test('a message that the hub refuses stays with its author, who can send it again', async () => {
+  const page = await annIn('Deck')
+  await link.cut()
+  await hub.act('cleo', 'mute', { conversation: deck, user: 'ann', on: true })
+  await write(page, 'Man the <b>pumps</b>')
+  await marksIn(page).waitFor()
+  await link.mend()
+  const refused = page.getByRole('article', { name: /Man the <b>pumps<\/b>.*The main server refused/ })
+  await refused.waitFor()
+  await page.reload()
+  await refused.waitFor()
+  await audit(page, 'site-refused')
+
+  await hub.act('cleo', 'mute', { conversation: deck, user: 'ann', on: false })
+  await refused.locator('[part~=resend]').click()
+  await until('the hub has it', async () => (await atHub(deck)).includes('Man the <b>pumps</b>'))
+  await refused.waitFor({ state: 'detached' })
+})
+
+test('files show their names, and what needs the hub is not offered', async () => {
+  const names = ['<img src=x>.pdf', `${'manifest'.repeat(12)}.csv`]
+  const files = await Promise.all(names.map((name) => ashore.upload(new Blob(['a']), { user: 'cleo', name })))
+  await ashore.send('', { sender: 'cleo', conversation: office, files })
+  const page = await annIn('Office')
+  const message = page.getByRole('article', { name: /File on the main server: .?<img src=x>\.pdf/ })
+  await message.waitFor()
+  assert.equal(await message.locator('[part~=hub-file]').count(), 2)
+  await audit(page, 'site-files')
+
+  assert.equal(await page.locator('[part~=attach]').isVisible(), false)
+  await message.focus()
+  await message.locator('[part~=more]').press('Enter')
+  await page.locator('dialog[open] [part~=reply]').waitFor()
+  assert.equal(await page.locator('[part~=report], [part~=forward], [part~=pin-message]').count(), 0)
+  await page.keyboard.press('Escape')
+  await page.locator('.me').click()
+  await page.getByText('You can change your name and picture on the main server.').waitFor()
+  await audit(page, 'site-account')
+})
