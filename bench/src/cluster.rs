@@ -1,7 +1,7 @@
 //! A local `roost dev` cluster in a temporary folder.
 
 use std::net::{SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -102,6 +102,11 @@ impl Cluster {
     /// The process whose children are the nodes.
     pub(crate) fn pid(&self) -> u32 {
         self.supervisor.id()
+    }
+
+    /// The `roost` binary.
+    pub(crate) fn program(&self) -> &Path {
+        &self.program
     }
 
     /// The nodes' client ports.

@@ -23,6 +23,7 @@ mod growth;
 mod lines;
 mod link;
 mod lists;
+mod many_sites;
 mod peers;
 mod process;
 mod roost_device;
@@ -52,6 +53,8 @@ enum Command {
     Files(files::Files),
     /// Measure the deletion of a file, and an idle node, with many files stored
     FileDeletion(file_deletion::FileDeletion),
+    /// Measure sends at a hub with many simulated sites, and with its feed alone
+    ManySites(many_sites::ManySites),
 }
 
 fn main() -> anyhow::Result<()> {
@@ -63,5 +66,6 @@ fn main() -> anyhow::Result<()> {
         Command::Lists(lists) => lists.run(),
         Command::Files(files) => files.run(),
         Command::FileDeletion(deletion) => deletion.run(),
+        Command::ManySites(sites) => sites.run(),
     }
 }

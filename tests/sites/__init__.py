@@ -1,0 +1,1 @@
+"""Checks of sites on real nodes, behind nginx and a slow link."""

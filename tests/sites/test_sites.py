@@ -1,0 +1,327 @@
+"""Follows docs/sites.md with real nodes and commands, over a fast link that can be cut."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import socket
+import threading
+import uuid
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+from harness.nodes import Cluster, Node, until
+from harness.wire import Device, Json, Refused
+from launcher import HOST, Relay, default_binary
+
+
+def say(node: Node, user: str, body: str, **target: object) -> Json:
+    return node.api.act(user, "send", client_id=uuid.uuid4().hex, body=body, **target)
+
+
+def bodies(node: Node, conversation: str) -> list[str]:
+    try:
+        return [message["body"] for message in node.api.history(conversation, None)]
+    except Refused:
+        return []
+
+
+def own(node: Node) -> Json:
+    return dict(json.loads(node.run("site", "status", "--json"))["sites"][0])
+
+
+def finding(node: Node, code: str) -> Json:
+    def find() -> Json | None:
+        findings = node.api.call("GET", "/v1/cluster/verdict")["findings"]
+        return next((it for it in findings if it["code"] == code), None)
+
+    return until(f"the finding {code}", find)
+
+
+class Fleet:
+    """A hub with Ann, Bob and Cleo in one group, and a ship with Ann and Bob."""
+
+    def __init__(self, folder: Path, stack: ExitStack) -> None:
+        self.folder, self.stack = folder, stack
+        self.hub, self.ship = self.new_node("hub"), self.new_node("ship")
+        self.link = Relay([self.hub.address])
+        self.group = self.create("ann", "bob", "cleo")
+        say(self.hub, "cleo", "welcome", conversation=self.group)
+
+    def new_node(self, name: str, *settings: str) -> Node:
+        node = Node(default_binary(), self.folder / name, *settings)
+        node.long_timeouts = True
+        self.stack.callback(node.kill)
+        return node.serve()
+
+    def create(self, *members: str) -> str:
+        group = {"kind": "group", "members": members}
+        return str(self.hub.api.call("POST", "/v1/conversations", group)["conversation"])
+
+    def invite(self) -> str:
+        url = f"https://{self.link.addresses[0]}"
+        return self.hub.run("site", "invite", "ship", "--url", url, "--warn-after=10s").strip()
+
+    def join(self) -> Fleet:
+        invitation = self.invite()
+        self.hub.run("site", "add", "ship", "ann", "bob")
+        self.ship.run("site", "join", invitation)
+        self.shows(self.ship, ["welcome"])
+        return self.settle()
+
+    def shows(self, node: Node, expected: list[str]) -> None:
+        until(f"{node.data.name} has {expected}", lambda: bodies(node, self.group) == expected)
+
+    def settle(self) -> Fleet:
+        until("all is sent", lambda: own(self.ship)["unsent"] == own(self.ship)["incoming"] == 0)
+        return self
+
+    def cut(self) -> None:
+        self.link.offline()
+
+    def mend(self) -> None:
+        self.link.cut()
+        self.link.online()
+
+    def back_up(self, node: Node) -> Callable[[], None]:
+        """Returns the function that replaces the node by this backup."""
+        backup = self.folder / f"{node.data.name}.backup"
+        node.run("backup", backup)
+
+        def restore() -> None:
+            node.kill()
+            shutil.rmtree(node.data)
+            node.run("restore", backup, *node.identity)
+            node.serve()
+
+        return restore
+
+
+@pytest.fixture
+def fleet(tmp_path: Path) -> Iterator[Fleet]:
+    with ExitStack() as stack:
+        yield Fleet(tmp_path, stack)
+
+
+def test_three_commands_join_a_site_which_gets_only_what_its_people_may_read(fleet: Fleet) -> None:
+    hub, ship = fleet.hub, fleet.ship
+    secret = fleet.create("cleo", "dan")
+    say(hub, "cleo", "for the shore only", conversation=secret)
+    assert b"hub_link" not in ship.api.request_once("GET", "/metrics")[1]
+    replaced, invitation = fleet.invite(), fleet.invite()
+    assert "1 conversations with 1 messages" in hub.run("site", "add", "ship", "ann", "--dry-run")
+    assert "nobody" in hub.run_failing("site", "add", "ship", "ann", "nobody", "--dry-run")
+    assert own(hub)["people"] == []
+    (fleet.folder / "crew.csv").write_text("\ufeffid;name\r\nann;Ann\r\nbob;Bob\r\n")
+    hub.run("site", "add", "ship", "--csv", "crew.csv")
+    assert "only an empty cluster" in hub.run_failing("site", "join", invitation)
+    assert "was replaced" in ship.run_failing("site", "join", replaced)
+    ship.run("site", "join", invitation)
+    assert "was used" in fleet.new_node("other").run_failing("site", "join", invitation)
+    fleet.shows(ship, ["welcome"])
+    say(hub, "cleo", "for the shore again", conversation=secret)
+    say(hub, "cleo", "later", conversation=fleet.group)
+    fleet.shows(ship, ["welcome", "later"])
+    assert b"hub_link" in ship.api.request_once("GET", "/metrics")[1]
+    assert list(ship.api.conversations(None)) == [fleet.group]
+    secret = ship.run("user", "invite", "ann", "--existing").strip().split("/chat#invitation=")[1]
+    signed_in = ship.api.call("POST", "/v1/sign-in", {"invitation": secret, "device": "phone"})
+    Device(ship.port, signed_in["token"], "phone").close()
+    assert "does not belong" in ship.run_failing("user", "invite", "cleo", "--existing")
+    with pytest.raises(Refused, match="does not belong"):
+        Device(ship.port, ship.token("cleo"), "phone")
+    assert "ship" in hub.attempt("hold", "place", "--user", "ann").stderr
+    hub.run("site", "remove", "ship", "ann", "bob")
+    fleet.shows(ship, [])
+
+
+def test_a_cluster_that_deletes_delivered_messages_gets_no_site(fleet: Fleet) -> None:
+    group = {"kind": "group", "members": ["ann"], "retention": "until_delivered"}
+    conversation = fleet.hub.api.call("POST", "/v1/conversations", group)["conversation"]
+    assert conversation in fleet.hub.run_failing("site", "invite", "ship")
+
+
+def test_people_chat_without_the_link_and_see_what_has_not_left(fleet: Fleet) -> None:
+    hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
+    with closing(Device(ship.port, ship.token("ann"), "phone")) as ann:
+        fleet.cut()
+        sent = ann.call("send", {"conversation": group, "client_id": "1", "body": "draft"})
+        ann.call("edit", {"conversation": group, "seq": 2, "client_id": "2", "body": "aboard"})
+        say(ship, "bob", "in a thread", conversation=group, thread=2)
+        direct = say(ship, "bob", "psst", to="ann")["conversation"]
+        created = {"kind": "group", "members": ["bob", "cleo"], "client_id": "3", "name": "Galley"}
+        galley = ann.call("create_conversation", created)["conversation"]
+        say(ship, "bob", "soup", conversation=galley)
+        with pytest.raises(Refused, match="needs_hub"):
+            ann.call("leave", {"conversation": group})
+        assert ann.call("ping", {})["site"]["relayed_to_ms"] < sent["at_ms"]
+        say(hub, "cleo", "ashore", conversation=group)
+        for node in hub, ship:
+            assert finding(node, "site_silent")["severity"] == "warning"
+            assert node.api.call("GET", "/v1/cluster/verdict")["code"] == "ok"
+    ship.crash()
+    ship.serve()
+    fleet.mend()
+    fleet.shows(hub, ["welcome", "ashore", "aboard", "in a thread"])
+    fleet.shows(ship, ["welcome", "aboard", "in a thread", "ashore"])
+    fleet.settle()
+    assert [bodies(hub, direct), bodies(hub, galley)] == [["psst"], ["soup"]]
+    *_, root, reply = hub.api.history(group, None)
+    assert reply["thread"] == root["seq"]
+    assert root["origin"]["id"].startswith("ship.2.")
+    with closing(Device(ship.port, ship.token("ann"), "phone")) as ann:
+        assert ann.connected["site"]["relayed_to_ms"] >= sent["at_ms"]
+
+
+class Filter(BaseHTTPRequestHandler):
+    """Refuses one word, and rewrites another."""
+
+    def do_POST(self) -> None:
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"]))).get("body")
+        verdicts = {"spam": {"refuse": "no advertisements"}, "damn": {"body": "****"}}
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(json.dumps(verdicts.get(body, {})).encode())
+
+
+def test_the_hub_refuses_visibly_by_its_bans_filter_and_policies(fleet: Fleet) -> None:
+    hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
+    server = fleet.stack.enter_context(ThreadingHTTPServer((HOST, 0), Filter))
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    url = f"http://{HOST}:{server.server_port}"
+    hub.api.call("PUT", "/v1/filter", {"url": url, "timeout_ms": 5_000})
+    fleet.cut()
+    hub.api.call("PUT", f"/v1/conversations/{group}/banned/bob", {})
+    hub.run("policy", "groups=back_end")
+    for user, body in ("bob", "let me stay"), ("ann", "spam"), ("ann", "damn"), ("ann", "fine"):
+        say(ship, user, body, conversation=group)
+    ship.api.act("ann", "create_conversation", kind="group", members=["bob"], client_id="1")
+    with closing(Device(ship.port, ship.token("bob"), "phone", window=100)) as bob:
+        fleet.mend()
+        recalls: list[Json] = []
+        while not recalls:
+            items = bob.receive().get("items", {}).get("items", [])
+            recalls = [item["message"] for item in items if item["kind"] == "recall"]
+        assert (recalls[0]["sender"], recalls[0]["refused"]) == ("bob", True)
+    for node in hub, ship:
+        fleet.shows(node, ["welcome", "****", "fine"])
+    fleet.settle()
+    refused = map(json.loads, ship.run("site", "refused", "--json").splitlines())
+    found = [(it["action"], it["text"]) for it in refused]
+    assert found == [("send", "let me stay"), ("send", "spam"), ("create", None)]
+    assert "no advertisements" in ship.run("site", "refused")
+
+
+def test_a_suspension_ends_a_session_at_the_site_and_a_revocation_the_link(fleet: Fleet) -> None:
+    hub, ship = fleet.join().hub, fleet.ship
+    with closing(Device(ship.port, ship.token("bob"), "phone")) as bob:
+        hub.run("user", "suspend", "bob")
+        with pytest.raises(ConnectionError, match="closed the connection"):
+            bob.read()
+    assert "site ship has heard" in hub.run("erasure", "status")
+    hub.run("site", "revoke", "ship")
+    say(hub, "cleo", "after the theft", conversation=fleet.group)
+    assert "revoked" in finding(ship, "site_stopped")["reason"]
+    say(ship, "ann", "still here", conversation=fleet.group)
+    assert bodies(ship, fleet.group) == ["welcome", "still here"]
+    assert bodies(hub, fleet.group) == ["welcome", "after the theft"]
+    assert "site forget ship" in hub.run_failing("erasure", "status")
+    invitation = fleet.invite()
+    assert "roost site add ship" in ship.run_failing("site", "join", invitation)
+    hub.run("site", "add", "ship", "ann")
+    ship.run("site", "join", invitation)
+    fleet.shows(hub, ["welcome", "after the theft", "still here"])
+    hub.run("site", "revoke", "ship")
+    hub.run("site", "forget", "ship")
+    hub.run("erasure", "status")
+
+
+def test_a_restored_site_stops_until_it_joins_again(fleet: Fleet) -> None:
+    hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
+    restore = fleet.back_up(ship)
+    say(ship, "ann", "before the loss", conversation=group)
+    fleet.shows(hub, ["welcome", "before the loss"])
+    restore()
+    say(ship, "ann", "after it", conversation=group)
+    assert finding(ship, "site_stopped")["severity"] == "degraded"
+    assert finding(hub, "site_stopped")["next"].startswith("roost site invite ship")
+    ship.run("site", "join", fleet.invite())
+    fleet.shows(hub, ["welcome", "before the loss", "after it"])
+    fleet.shows(ship, ["welcome", "after it", "before the loss"])
+    for node in hub, ship:
+        assert node.api.call("GET", "/v1/cluster/verdict")["code"] == "ok"
+
+
+def test_a_reinstalled_site_fills_and_the_hub_says_what_may_be_lost(fleet: Fleet) -> None:
+    fleet.join().ship.kill()
+    fleet.ship = fleet.new_node("new-ship")
+    fleet.join()
+    assert finding(fleet.hub, "site_reinstalled")["next"].startswith("roost site resume ship")
+    fleet.hub.run("site", "resume", "ship")
+    assert "installed again" not in fleet.hub.run("status")
+
+
+def test_a_restored_hub_with_a_new_ca_pauses_and_then_gets_the_lost_writes(fleet: Fleet) -> None:
+    hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
+    restore = fleet.back_up(hub)
+    say(ship, "ann", "after the backup", conversation=group)
+    fleet.shows(hub, ["welcome", "after the backup"])
+    authority = hub.api.request_once("GET", "/v1/authority")
+    fleet.settle()
+    restore()
+    assert hub.api.request_once("GET", "/v1/authority") != authority
+    assert finding(hub, "site_paused")["next"].startswith("roost site resume ship")
+    finding(ship, "site_paused")
+    assert bodies(hub, group) == ["welcome"]
+    hub.run("site", "resume", "ship")
+    fleet.shows(hub, ["welcome", "after the backup"])
+    say(hub, "cleo", "we are back", conversation=group)
+    fleet.shows(ship, ["welcome", "after the backup", "we are back"])
+
+
+def test_the_link_outlasts_the_loss_of_each_leader(fleet: Fleet) -> None:
+    hub, ship = (Cluster(default_binary(), fleet.folder / it, 3) for it in ("hubs", "ships"))
+    for cluster in hub, ship:
+        fleet.stack.enter_context(cluster.running()).start_upgraded()
+    group = {"kind": "group", "members": ["ann", "cleo"]}
+    conversation = hub.nodes[0].api.call("POST", "/v1/conversations", group)["conversation"]
+    invitation = hub.nodes[1].api.call("POST", "/v1/sites/ship/invitation", {})["invitation"]
+    hub.nodes[2].api.call("POST", "/v1/sites/ship/people", {"users": ["ann"]})
+    ship.nodes[ship.leader(ship.token)].api.call("PUT", "/v1/hub", {"invitation": invitation})
+    until("the site is filled", lambda: list(ship.nodes[0].api.conversations(None)))
+    for cluster in hub, ship:
+        cluster.nodes.pop(cluster.leader(cluster.token)).kill()
+    say(ship.nodes[0], "ann", "up", conversation=conversation)
+    until("it arrives", lambda: bodies(hub.nodes[0], conversation) == ["up"])
+    say(hub.nodes[1], "cleo", "down", conversation=conversation)
+    until("it arrives", lambda: bodies(ship.nodes[1], conversation) == ["up", "down"])
+
+
+def test_a_site_dials_through_its_proxy(fleet: Fleet) -> None:
+    targets = []
+
+    class Tunnel(BaseHTTPRequestHandler):
+        def do_CONNECT(self) -> None:
+            targets.append(self.path)
+            with socket.create_connection((HOST, fleet.hub.port)) as hub:
+                self.send_response(200)
+                self.end_headers()
+                threading.Thread(target=copy, args=(hub, self.connection), daemon=True).start()
+                copy(self.connection, hub)
+
+    def copy(source: socket.socket, sink: socket.socket) -> None:
+        with suppress(OSError):
+            while data := source.recv(1 << 16):
+                sink.sendall(data)
+
+    proxy = ThreadingHTTPServer((HOST, 0), Tunnel)
+    threading.Thread(target=proxy.serve_forever, daemon=True).start()
+    ship = fleet.new_node("behind", f"--outbound-proxy=http://{HOST}:{proxy.server_port}")
+    invitation = fleet.hub.run("site", "invite", "ship", "--url=https://hub.invalid").strip()
+    fleet.hub.run("site", "add", "ship", "ann")
+    ship.run("site", "join", invitation)
+    fleet.shows(ship, ["welcome"])
+    assert set(targets) == {"hub.invalid:443"}
