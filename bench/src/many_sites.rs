@@ -77,6 +77,9 @@ impl Hub {
                 match item {
                     Item::Roster(roster) => call.roster = roster.hash(),
                     Item::Reset { cursor, .. } | Item::Cursor(cursor) => call.cursor = Some(cursor),
+                    Item::AccountsAfter(number) | Item::Account(number, _) => {
+                        call.accounts = Some(number)
+                    }
                     _ => {}
                 }
             }

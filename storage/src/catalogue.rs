@@ -328,6 +328,7 @@ pub(crate) enum Kind {
     Holding = 201,
     HubStay = 202,
     Want = 203,
+    RefusedSend = 204,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

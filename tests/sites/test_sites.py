@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import http.client
 import json
 import shutil
 import socket
@@ -13,9 +14,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
+from harness.clocks import HOUR, Clock
 from harness.nodes import Cluster, Node, until
 from harness.wire import Device, Json, Refused
-from launcher import HOST, Relay, default_binary
+from launcher import HOST, Relay, default_binary, free_port
 
 
 def say(node: Node, user: str, body: str, **target: object) -> Json:
@@ -44,10 +46,11 @@ def finding(node: Node, code: str) -> Json:
 class Fleet:
     """A hub with Ann, Bob and Cleo in one group, and a ship with Ann and Bob."""
 
-    def __init__(self, folder: Path, stack: ExitStack) -> None:
+    def __init__(self, folder: Path, stack: ExitStack, engine: str) -> None:
         self.folder, self.stack = folder, stack
-        self.hub, self.ship = self.new_node("hub"), self.new_node("ship")
+        self.hub, self.ship = (self.new_node(it, f"--engine={engine}") for it in ("hub", "ship"))
         self.link = Relay([self.hub.address])
+        self.url = f"https://{self.link.addresses[0]}"
         self.group = self.create("ann", "bob", "cleo")
         say(self.hub, "cleo", "welcome", conversation=self.group)
 
@@ -62,8 +65,7 @@ class Fleet:
         return str(self.hub.api.call("POST", "/v1/conversations", group)["conversation"])
 
     def invite(self) -> str:
-        url = f"https://{self.link.addresses[0]}"
-        return self.hub.run("site", "invite", "ship", "--url", url, "--warn-after=10s").strip()
+        return self.hub.run("site", "invite", "ship", "--url", self.url, "--warn-after=10s").strip()
 
     def join(self) -> Fleet:
         invitation = self.invite()
@@ -101,9 +103,9 @@ class Fleet:
 
 
 @pytest.fixture
-def fleet(tmp_path: Path) -> Iterator[Fleet]:
+def fleet(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Fleet]:
     with ExitStack() as stack:
-        yield Fleet(tmp_path, stack)
+        yield Fleet(tmp_path, stack, getattr(request, "param", "fjall"))
 
 
 def test_three_commands_join_a_site_which_gets_only_what_its_people_may_read(fleet: Fleet) -> None:
@@ -133,6 +135,7 @@ def test_three_commands_join_a_site_which_gets_only_what_its_people_may_read(fle
     assert "does not belong" in ship.run_failing("user", "invite", "cleo", "--existing")
     with pytest.raises(Refused, match="does not belong"):
         Device(ship.port, ship.token("cleo"), "phone")
+    assert "roost site remove ship ann" in hub.run_failing("user", "guest", "ann", "--until=30d")
     assert "ship" in hub.attempt("hold", "place", "--user", "ann").stderr
     hub.run("site", "remove", "ship", "ann", "bob")
     fleet.shows(ship, [])
@@ -144,6 +147,7 @@ def test_a_cluster_that_deletes_delivered_messages_gets_no_site(fleet: Fleet) ->
     assert conversation in fleet.hub.run_failing("site", "invite", "ship")
 
 
+@pytest.mark.parametrize("fleet", ["fjall", "sled"], indirect=True)
 def test_people_chat_without_the_link_and_see_what_has_not_left(fleet: Fleet) -> None:
     hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
     with closing(Device(ship.port, ship.token("ann"), "phone")) as ann:
@@ -199,15 +203,15 @@ def test_the_hub_refuses_visibly_by_its_bans_filter_and_policies(fleet: Fleet) -
     for user, body in ("bob", "let me stay"), ("ann", "spam"), ("ann", "damn"), ("ann", "fine"):
         say(ship, user, body, conversation=group)
     ship.api.act("ann", "create_conversation", kind="group", members=["bob"], client_id="1")
-    with closing(Device(ship.port, ship.token("bob"), "phone", window=100)) as bob:
-        fleet.mend()
+    fleet.mend()
+    for node in hub, ship:
+        fleet.shows(node, ["welcome", "****", "fine"])
+    with closing(Device(ship.port, ship.token("bob"), "phone", window=100, after=0)) as bob:
         recalls: list[Json] = []
         while not recalls:
             items = bob.receive().get("items", {}).get("items", [])
             recalls = [item["message"] for item in items if item["kind"] == "recall"]
         assert (recalls[0]["sender"], recalls[0]["refused"]) == ("bob", True)
-    for node in hub, ship:
-        fleet.shows(node, ["welcome", "****", "fine"])
     fleet.settle()
     refused = map(json.loads, ship.run("site", "refused", "--json").splitlines())
     found = [(it["action"], it["text"]) for it in refused]
@@ -237,6 +241,70 @@ def test_a_suspension_ends_a_session_at_the_site_and_a_revocation_the_link(fleet
     hub.run("site", "revoke", "ship")
     hub.run("site", "forget", "ship")
     hub.run("erasure", "status")
+
+
+def test_writes_wait_for_a_filter_that_is_down_and_suspensions_do_not(fleet: Fleet) -> None:
+    hub, ship = fleet.join().hub, fleet.ship
+    down = {"url": f"http://{HOST}:{free_port()}", "otherwise": "refuse"}
+    hub.api.call("PUT", "/v1/filter", down)
+    say(ship, "ann", "patient", conversation=fleet.group)
+    hub.run("user", "suspend", "bob")
+    until("it is heard", lambda: ship.api.call("GET", "/v1/users/bob/suspension")["suspended"])
+    for node in hub, ship:
+        finding(node, "site_backlog")
+    hub.api.call("DELETE", "/v1/filter")
+    fleet.shows(hub, ["welcome", "patient"])
+
+
+def test_a_site_of_another_version_stops_visibly_and_keeps_its_writes(fleet: Fleet) -> None:
+    is_outdated = threading.Event()
+
+    class Translator(BaseHTTPRequestHandler):
+        """Passes requests on to the hub, and can give each call another version."""
+
+        def do_GET(self) -> None:
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            if is_outdated.is_set() and self.path == "/v1/site-links/ship":
+                body = b"\x63" + body[1:]
+            with closing(http.client.HTTPConnection(fleet.hub.address)) as hub, suppress(OSError):
+                hub.request(self.command, self.path, body, dict(self.headers))
+                response = hub.getresponse()
+                self.send_response(response.status)
+                self.end_headers()
+                self.wfile.write(response.read())
+
+        def do_POST(self) -> None:
+            self.do_GET()
+
+    server = ThreadingHTTPServer((HOST, 0), Translator)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    fleet.url = f"http://{HOST}:{server.server_port}"
+    hub, ship = fleet.join().hub, fleet.ship
+    is_outdated.set()
+    say(ship, "ann", "kept", conversation=fleet.group)
+    for node in hub, ship:
+        assert "Upgrade the hub" in finding(node, "site_stopped")["advice"]
+    assert bodies(hub, fleet.group) == ["welcome"]
+    is_outdated.clear()
+    fleet.shows(hub, ["welcome", "kept"])
+    for node in hub, ship:
+        until("the finding ends", lambda: "cannot exchange" not in node.attempt("status").stdout)  # noqa: B023
+
+
+def test_a_site_whose_clock_is_ahead_is_named_and_writes_nothing_into_the_future(
+    fleet: Fleet,
+) -> None:
+    hub, clock = fleet.hub, Clock(fleet.folder)
+    clock.set(3 * HOUR)
+    fleet.ship = Node(default_binary(), fleet.folder / "early")
+    clock.drive(fleet.ship)
+    fleet.stack.callback(fleet.ship.kill)
+    fleet.ship.serve()
+    say(fleet.join().ship, "ann", "early", conversation=fleet.group)
+    fleet.shows(hub, ["welcome", "early"])
+    *_, message = hub.api.history(fleet.group, None)
+    assert message["origin"]["written_at_ms"] <= message["at_ms"]
+    assert "minutes" in finding(hub, "site_clock")["reason"]
 
 
 def test_a_restored_site_stops_until_it_joins_again(fleet: Fleet) -> None:

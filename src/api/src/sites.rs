@@ -113,7 +113,15 @@ pub struct JoinHub {
     pub invitation: String,
 }
 
-/// People to add to a site, or to remove from it.
+/// People to remove from a site.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SiteLeavers {
+    /// Up to 1,000 user IDs.
+    pub users: Vec<String>,
+}
+
+/// People to add to a site.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SitePeople {

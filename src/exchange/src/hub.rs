@@ -1,6 +1,7 @@
 //! A hub's half of the exchange. It keeps nothing about a call: the site names its cursors each time.
 
 mod page;
+mod concerns;
 mod feed;
 mod fill;
 mod estimate;
@@ -11,6 +12,7 @@ use roost_storage::model::{SiteId, UserId};
 use roost_storage::sites::{Contact, Item, Position, Request, Site, SiteChange, Want};
 use roost_storage::store::View;
 
+pub use self::concerns::Concerns;
 pub use self::estimate::{Estimate, estimate};
 pub use self::fill::{HISTORY_MESSAGES, HISTORY_MS};
 use self::page::Page;
@@ -88,7 +90,7 @@ pub fn answer(
     view: &View<'_>,
     (name, site): (&SiteId, &Site),
     call: &Call,
-    profiles: &dyn Profiles,
+    (profiles, concerns): (&dyn Profiles, &Concerns),
     now_ms: u64,
 ) -> Result<Answer, Fault> {
     let (moment, bounds) = (view.moment(), view.queue_bounds(&UserId::feed())?);
@@ -103,7 +105,7 @@ pub fn answer(
     let changes = view.account_changes(heard)?.into_iter();
     items.extend(changes.map(|(number, change)| Item::Account(number, change)));
     if roster.hash() != call.roster {
-        items.push(Item::Roster(roster));
+        items.push(Item::Roster(roster.clone()));
     }
     let are_reused = !continues(view, call);
     let cursor =
@@ -115,7 +117,8 @@ pub fn answer(
         // These go alone, so that they arrive at once.
         Some(_) if !items.is_empty() => {}
         Some(cursor) if call.asks.is_empty() => {
-            is_caught_up = feed::read(&mut page, cursor, bounds.tail)?;
+            let listed = concerns.after(view, (name, &roster), cursor)?;
+            is_caught_up = feed::read(&mut page, (cursor, bounds.tail), listed.as_deref())?;
         }
         Some(_) => {
             for ask in &call.asks {

@@ -100,12 +100,15 @@ async fn check(
             seq => Ok(seq),
         }
     };
-    let authorize = async |policy: Policy<'_>| match policy.permits(service, settings, user).await {
+    let authorize = async |policy: Policy<'_>| match policy
+        .authorize_reach(service, &settings.policies, user)
+        .await
+    {
         Err(_) if has_earlier => Err(Stop::AfterEarlier),
-        result => Ok(result?),
+        result => Ok(result.map(drop)?),
     };
     let (kind, content): (_, Box<dyn Content + Send>) = match action {
-        Action::Nothing | Action::Recall(_) => return Ok(None),
+        Action::Nothing | Action::Recall(_) | Action::Erased(_) => return Ok(None),
         Action::Send { peer, content, .. } => {
             let to_peer = peer.as_ref().map(|peer| Target::User(peer.as_str().into()));
             let target = to_peer.unwrap_or(Target::Conversation(conversation));

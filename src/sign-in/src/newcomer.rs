@@ -110,7 +110,7 @@ pub(super) async fn set_name(service: &SignIn, user: &UserId, name: &str) -> Res
         .unwrap_or_default();
     // A site's names are its hub's.
     if profile.name.replace(name.into()).as_deref() != Some(name)
-        && service.site_progress().is_none()
+        && !service.reads.read_inline(|view| view.is_site())?
     {
         service.as_user(user.clone(), profile).await?;
     }

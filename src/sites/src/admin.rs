@@ -1,7 +1,9 @@
 //! What an administrator does at a hub: invites sites, changes their people, resumes and revokes them.
 
 use roost_api::Removed;
-use roost_api::sites::{NewSiteInvitation, SiteCopy, SiteInvitation, SitePeople, SiteStatus};
+use roost_api::sites::{
+    NewSiteInvitation, SiteCopy, SiteInvitation, SiteLeavers, SitePeople, SiteStatus,
+};
 use roost_exchange::hub::{self, Estimate};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
@@ -21,9 +23,9 @@ const INVITATION_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
 const DEFAULT_WARN_AFTER_MS: u64 = 60 * 60 * 1_000;
 const MIN_WARN_AFTER_MS: u64 = 10_000;
 
-fn user_ids(people: &SitePeople) -> Result<Vec<UserId>, ErrorBody> {
-    check_count("`users`", people.users.len(), MAX_SITE_PEOPLE)?;
-    people.users.iter().map(|user| user_id(user)).collect()
+fn user_ids(users: &[String]) -> Result<Vec<UserId>, ErrorBody> {
+    check_count("`users`", users.len(), MAX_SITE_PEOPLE)?;
+    users.iter().map(|user| user_id(user)).collect()
 }
 
 impl Sites {
@@ -97,7 +99,7 @@ impl Sites {
         name: &str,
         people: SitePeople,
     ) -> Result<SiteCopy, ErrorBody> {
-        let (site, users) = (site_id(name)?, user_ids(&people)?);
+        let (site, users) = (site_id(name)?, user_ids(&people.users)?);
         if self.fresh(&site).await?.is_none() {
             return Err(error(
                 ErrorCode::NotFound,
@@ -124,11 +126,9 @@ impl Sites {
         &self,
         _: &Admin,
         name: &str,
-        people: SitePeople,
+        people: SiteLeavers,
     ) -> Result<SiteStatus, ErrorBody> {
-        let users = user_ids(&people)?;
-        let users = if people.dry_run { Vec::new() } else { users };
-        self.change_and_show(name, SiteChange::Remove(users)).await
+        self.change_and_show(name, SiteChange::Remove(user_ids(&people.users)?)).await
     }
 
     /// Continues a site after a restore of the hub, and clears its findings about a clone or a new installation.

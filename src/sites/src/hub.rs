@@ -12,6 +12,7 @@ use roost_storage::Fault;
 use roost_storage::model::{SiteId, UserId};
 use roost_storage::sites::{Contact, Item, Position, Secret, Site, SiteChange, SiteState};
 use roost_storage::store::View;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use crate::needs::errors::{bad_request, error};
@@ -19,8 +20,21 @@ use crate::needs::{ProfileReaders, Requester};
 use crate::secrets::{from_text, hash, proof, site_id};
 use crate::{Sites, wait_of};
 
-/// A waiting call looks for news at most once in this time for each call that waits. So many sites cost a node no more looks than one.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+/// The least time between two looks for one site, which also rests as long as it has worked. So no site takes a whole core.
+const MIN_PACE: Duration = Duration::from_millis(20);
+/// The least time between two reads of a busy feed.
+const SCAN_INTERVAL: Duration = Duration::from_millis(50);
+/// Without events, a call looks for other changes once in this time for each call that waits, and at most twice a second.
+const LOOK_INTERVAL: Duration = Duration::from_millis(25);
+const MIN_LOOK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// What the calls of one site share at a node.
+#[derive(Default)]
+pub(crate) struct Line {
+    /// Held while the node works for the site. It has the time of the next look.
+    turn: tokio::sync::Mutex<Option<Instant>>,
+    news: Notify,
+}
 
 /// A site that has shown its credential.
 #[derive(Debug, Clone)]
@@ -144,9 +158,9 @@ impl Sites {
         wait: Duration,
     ) -> Result<Answer, ErrorBody> {
         let (called, called_ms) = (Instant::now(), self.now_ms());
-        let turn = Arc::clone(self.turns.lock().entry(caller.name.clone()).or_default());
+        let line = Arc::clone(self.lines.lock().entry(caller.name.clone()).or_default());
         if !call.requests.is_empty() {
-            let _turn = turn.lock().await;
+            let _turn = line.turn.lock().await;
             self.relay(caller, &mut call).await?;
         }
         // The progress over events of no concern, so that they are read once.
@@ -154,9 +168,14 @@ impl Sites {
         let recorded = called + Duration::from_millis(RECORD_INTERVAL_MS);
         loop {
             let (looked, applied) = (Instant::now(), self.core.cluster().applied());
+            let news = line.news.notified();
             let mut answer = {
-                let _turn = turn.lock().await;
-                self.look(caller, (&call, called_ms), cursor).await?
+                let mut due = line.turn.lock().await;
+                sleep_until(due.unwrap_or(looked)).await;
+                let started = Instant::now();
+                let answer = self.look(caller, (&call, called_ms), cursor).await;
+                *due = Some(started + MIN_PACE.max(2 * started.elapsed()));
+                answer?
             };
             let is_over = looked >= called + wait || self.core.is_stopping();
             if call.mode != Mode::Wait
@@ -176,16 +195,44 @@ impl Sites {
             let waiting = self.waiting.fetch_add(1, Relaxed) as u32 + 1;
             let _waiting = Waiting(&self.waiting);
             let end = if looked < recorded { recorded.min(called + wait) } else { called + wait };
-            let news = async {
-                sleep_until(end.min(looked + LOOK_INTERVAL * waiting)).await;
+            // A change of access leaves no event.
+            let other_change = async {
+                sleep_until(end.min(looked + (LOOK_INTERVAL * waiting).max(MIN_LOOK_INTERVAL)))
+                    .await;
                 self.core.cluster().wait_applied(applied + 1, end).await
             };
             tokio::select! {
-                _ = news => {}
+                biased;
                 () = self.core.stopping() => {}
+                () = news => {}
+                _ = other_change => {}
+                why = self.watch_feed(end) => why?,
             }
             // A node that is cut off would hide the news.
             self.core.check_fit()?;
+        }
+    }
+
+    /// Wakes the calls that new events concern, until `end`. One waiting call at a time does that for all.
+    async fn watch_feed(&self, end: Instant) -> Result<(), ErrorBody> {
+        let _watching = self.watching.lock().await;
+        loop {
+            let (started, applied) = (Instant::now(), self.core.cluster().applied());
+            let (concerns, lines) = (Arc::clone(&self.concerns), Arc::clone(&self.lines));
+            // It wakes them itself, since this call may have ended by then.
+            let scan = self.core.reads.view(move |view| {
+                let (names, lines) = (concerns.scan(view)?, lines.lock());
+                names
+                    .iter()
+                    .filter_map(|name| lines.get(name))
+                    .for_each(|it| it.news.notify_waiters());
+                Ok(())
+            });
+            scan.await?;
+            sleep_until(started + SCAN_INTERVAL).await;
+            if self.core.cluster().wait_applied(applied + 1, end).await.is_err() {
+                return Ok(());
+            }
         }
     }
 
@@ -197,12 +244,12 @@ impl Sites {
         cursor: Option<u64>,
     ) -> Result<Answer, ErrorBody> {
         let (name, site, now_ms) = (caller.name.clone(), self.record_of(caller)?, self.now_ms());
-        let mut call = call.clone();
+        let (mut call, concerns) = (call.clone(), Arc::clone(&self.concerns));
         let read = self.core.reads.view(move |view| {
             let contact = hub::contact(view, (&name, &site), (&call, called_ms), now_ms);
             call.cursor = cursor;
             let profiles = Policy(ProfileReaders::of(view)?);
-            Ok((contact, hub::answer(view, (&name, &site), &call, &profiles, now_ms)?))
+            Ok((contact, hub::answer(view, (&name, &site), &call, (&profiles, &concerns), now_ms)?))
         });
         let (contact, answer) = read.await?;
         self.commit_all(Vec::from_iter(contact)).await?;

@@ -29,6 +29,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_cluster::Wait;
+use roost_exchange::hub::Concerns;
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::model::SiteId;
@@ -54,16 +55,19 @@ pub struct Sites {
     contacts: Mutex<BTreeMap<SiteId, u64>>,
     /// At a site's leader: why its last call failed.
     error: Mutex<Option<String>>,
-    /// At a hub: held while it works for a site.
-    turns: Mutex<BTreeMap<SiteId, Arc<tokio::sync::Mutex<()>>>>,
+    /// At a hub: the sites that have called this node, and the events that concern them.
+    lines: Arc<Mutex<BTreeMap<SiteId, Arc<hub::Line>>>>,
+    concerns: Arc<Concerns>,
+    /// At a hub: held by the call that reads the feed for all.
+    watching: tokio::sync::Mutex<()>,
     /// At a hub: the calls that wait for news.
     waiting: AtomicUsize,
 }
 
 impl Sites {
     pub fn new(core: Arc<Core>) -> Arc<Self> {
-        let (transport, contacts, error, turns, waiting) = Default::default();
-        Arc::new(Self { core, transport, contacts, error, turns, waiting })
+        let (transport, contacts, error, lines, concerns, watching, waiting) = Default::default();
+        Arc::new(Self { core, transport, contacts, error, lines, concerns, watching, waiting })
     }
 
     fn now_ms(&self) -> u64 {

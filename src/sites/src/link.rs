@@ -9,8 +9,7 @@ use roost_exchange::site::{self, Known, Outgoing, Step};
 use roost_exchange::{Answer, Mode, wire};
 use roost_outbound::Backoff;
 use roost_protocol::ErrorBody;
-use roost_storage::command::Command;
-use roost_storage::sites::{Item, Link, Outcome, Trouble};
+use roost_storage::sites::{Link, Trouble};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::transport::{Failure, Https, Transport};
@@ -23,13 +22,6 @@ const STOPPED_PAUSE: Duration = Duration::from_secs(10);
 const REVOKED_PAUSE: Duration = Duration::from_secs(60);
 /// The most time that a page of requests gets beyond the usual, on a very slow link.
 const MAX_EXTRA_TIME: Duration = Duration::from_secs(240);
-
-/// After refusals, so that connected authors get them before a ban hides the conversation from them.
-const REFUSAL_PAUSE: Duration = Duration::from_millis(500);
-
-fn is_refusal(command: &Command) -> bool {
-    matches!(command, Command::FromHub { item, .. } if matches!(**item, Item::Outcome(.., Outcome::Refused { .. })))
-}
 
 /// What the job remembers between calls.
 #[derive(Default)]
@@ -169,12 +161,8 @@ impl Sites {
             && answer.as_ref().is_ok_and(|answer| answer.position == sent.call.after);
         let now_ms = self.now_ms();
         let received = self.core.reads.view(move |view| site::receive(view, &sent, answer, now_ms));
-        let (mut commands, known) = received.await?;
+        let (commands, known) = received.await?;
         let is_in_vain = commands.is_empty() && [state.known, known] == [Known::Answered; 2];
-        if let Some(last) = commands.iter().rposition(is_refusal) {
-            self.commit_all(commands.drain(..=last).collect()).await?;
-            sleep(REFUSAL_PAUSE).await;
-        }
         self.commit_all(commands).await?;
         state.failures = if is_held_up || is_in_vain { state.failures + 1 } else { 0 };
         state.known = known;

@@ -81,7 +81,7 @@ fn of_link(view: &View<'_>, link: &Link) -> Result<SiteStatus, Fault> {
 }
 
 fn refused_out(refused: Refused) -> RefusedWrite {
-    let Refused { user, conversation, action, written_at_ms, refused_at_ms, reason, text } =
+    let Refused { user, conversation, action, written_at_ms, refused_at_ms, reason, text, .. } =
         refused;
     let action = match action {
         RefusedAction::Send => "send",

@@ -7,8 +7,8 @@ use roost_client::{Calls as _, Client, ClientError};
 use roost_storage::model::ConversationId;
 
 use super::connect::as_user;
-use super::output::{json_line, say, time};
-use super::tail::message_text;
+use super::output::{json_line, say};
+use super::tail::{message_text, written_at};
 use super::target::Actor;
 
 /// Show a conversation's messages
@@ -55,7 +55,7 @@ impl History {
             if self.json {
                 json_line(&message)?;
             } else {
-                say!("{} {} {}", message.seq, time(message.at_ms), message_text(&message));
+                say!("{} {} {}", message.seq, written_at(&message), message_text(&message));
             }
         }
         Ok(())

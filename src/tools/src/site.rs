@@ -9,8 +9,8 @@ use clap::{Args, Subcommand};
 use reqwest::Method;
 use roost_api::sites::{
     HUB_PATH, INVITATION_PATH, JoinHub, NewSiteInvitation, PEOPLE_PATH, REMOVALS_PATH, RESUME_PATH,
-    REVOKE_PATH, SITE_PATH, SITES_PATH, SiteCopy, SiteInvitation, SitePeople, SiteState,
-    SiteStatus, Sites,
+    REVOKE_PATH, SITE_PATH, SITES_PATH, SiteCopy, SiteInvitation, SiteLeavers, SitePeople,
+    SiteState, SiteStatus, Sites,
 };
 use roost_config::duration;
 use roost_storage::model::{SiteId, UserId};
@@ -152,8 +152,7 @@ impl People {
                 format!("{} does not belong to {}; nobody was removed", name(user), self.site);
             return Err(Failure::new(Cause::Refused, why).into());
         }
-        let (path, request) =
-            (REMOVALS_PATH.fill([&self.site]), SitePeople { users, dry_run: false });
+        let (path, request) = (REMOVALS_PATH.fill([&self.site]), SiteLeavers { users });
         let site: SiteStatus = api.submit(Method::POST, &path, &request).await?;
         say!(
             "people at {}: {}; it hears of this at its next contact",

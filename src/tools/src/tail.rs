@@ -18,6 +18,7 @@ use roost_client::{
 };
 use roost_storage::messages::NOTICE_TYPE;
 use roost_storage::model::DeviceId;
+use roost_storage::sites::FILES_KEY;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
 
@@ -359,7 +360,7 @@ fn close_error(client: &Client) -> ClientError {
 fn format_item(item: &Item) -> String {
     let what = match &item.content {
         ItemContent::Message { conversation, message } => {
-            let at = time(message.at_ms);
+            let at = written_at(message);
             return format!("{} {at} {} {}", item.seq, name(conversation), message_text(message));
         }
         ItemContent::Member { conversation, user, change } => {
@@ -416,6 +417,11 @@ pub(crate) fn message_text(message: &Message) -> String {
     format!("{}: {}", name(&message.sender), body(message))
 }
 
+/// When a message was written. One from another place may have arrived much later.
+pub(crate) fn written_at(message: &Message) -> String {
+    time(message.origin.as_ref().map_or(message.at_ms, |origin| origin.written_at_ms))
+}
+
 /// Formats a message body on one line.
 fn body(message: &Message) -> String {
     let body = match message.body.text() {
@@ -431,6 +437,9 @@ fn body(message: &Message) -> String {
         .files
         .iter()
         .map(|it| format!("[file {} {}, {} bytes]", name(&it.id), name(&it.name), it.size));
+    let at_hub = message.data.get(FILES_KEY).filter(|_| message.origin.is_some());
+    let at_hub = at_hub.into_iter().flat_map(|names| names.lines());
+    let files = files.chain(at_hub.map(|file| format!("[file {}, at the hub]", name(file))));
     let marks = [
         message.thread.map(|root| format!("[in thread {root}]")),
         (message.reply_count > 0).then(|| format!("[replies: {}]", message.reply_count)),

@@ -46,7 +46,7 @@ statuses! {
     ]
     ExportStatus::Omitted("sites, and a site's link to its hub") => [
         Place, MessageCopy, Site, SitePerson, SiteOutcome, AccountChange, HubLink, LocalPerson, Outbox, Unconfirmed,
-        Refused, Holding, HubStay, Want;
+        Refused, Holding, HubStay, Want, RefusedSend;
     ]
     ExportStatus::Omitted("invitations") => [
         Invitations, BindingsSince;

@@ -21,7 +21,6 @@ use crate::messages::{Extras, Message, Progress};
 use crate::model::{ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::relations::{Contact, RelationLookup as _};
-use crate::sites::Place;
 use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata;
@@ -423,7 +422,7 @@ impl View<'_> {
             ("set_terms", may(Action::SetTerms)),
             ("mention_all", may(Action::Write) && may(Action::MentionAll) && !id.is_direct()),
         ];
-        let is_site = matches!(self.place()?, Place::Site(_));
+        let is_site = self.is_site()?;
         let allowed = all.into_iter().filter_map(|(name, is_allowed)| is_allowed.then_some(name));
         Ok(allowed.filter(|name| !is_site || AT_SITES.contains(name)).collect())
     }

@@ -275,6 +275,13 @@ impl View<'_> {
                 return Ok(());
             }
         };
+        if matches!(event, MessageEvent::Revision)
+            && let Some(message) = self.refused_send(user, conversation, first_seq)?
+        {
+            let content = ItemContent::Recalled { conversation: conversation.clone(), message };
+            items.push(Item { seq: span.first, content });
+            return Ok(());
+        }
         let mut visibility = match visibilities.get(conversation) {
             Some(visibility) => *visibility,
             None => self.visibility(user, conversation)?,

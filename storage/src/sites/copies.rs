@@ -26,7 +26,7 @@ use crate::threads::IndexEntries;
 use crate::{Fault, codec, planted};
 
 /// The key in a copy's `data` that has the names of the files which stayed at the hub, one on each line.
-const FILES_KEY: &str = "roost:files";
+pub const FILES_KEY: &str = "roost:files";
 
 /// Identifies a message of a conversation at every place.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -89,6 +89,8 @@ pub enum Action {
         on: bool,
     },
     Create(Box<NewGroup>),
+    /// An edit or a reaction whose message the site has recalled since, which has erased it.
+    Erased(MessageId),
 }
 
 /// A conversation that was created at a site.
@@ -107,6 +109,8 @@ pub enum Outcome {
         reason: String,
         keeps_text: bool,
     },
+    /// It is refused, since the hub does not know its group. The site discards nothing for that.
+    Lost,
 }
 
 /// A conversation without its members and messages.

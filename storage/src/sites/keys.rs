@@ -74,6 +74,11 @@ pub(super) fn refusals() -> Vec<u8> {
     key_for(Kind::Refused, "", "")
 }
 
+/// The tombstone of a refused message.
+pub(super) fn refused_send(conversation: &ConversationId, seq: u64) -> Vec<u8> {
+    with_number(key_for(Kind::RefusedSend, conversation.as_str(), ""), seq)
+}
+
 pub(super) fn holdings() -> Vec<u8> {
     key_for(Kind::Holding, "", "")
 }
@@ -115,6 +120,7 @@ mod tests {
             (holding(&id), b"\x0d\xc9\0g"),
             (hub_stay(&id, &user), b"\x0d\xca\x01gu"),
             (wants(), b"\x0d\xcb\0"),
+            (refused_send(&id, 258), b"\x0d\xcc\x01g\0\0\0\0\0\0\x01\x02"),
         ];
         for (key, bytes) in golden {
             assert_eq!(key, bytes);

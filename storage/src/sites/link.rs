@@ -188,6 +188,6 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
 impl View<'_> {
     /// This cluster's link to its hub, if it is a site.
     pub fn link_to_hub(&self) -> Result<Option<Link>, Fault> {
-        stored(self)
+        if self.is_site()? { stored(self) } else { Ok(None) }
     }
 }

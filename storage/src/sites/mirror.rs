@@ -71,7 +71,7 @@ fn change(
     put(tx, id, holding)
 }
 
-fn is_dropping(tx: &Tx<'_>, id: &ConversationId) -> Result<bool, Fault> {
+pub(super) fn is_dropping(tx: &Tx<'_>, id: &ConversationId) -> Result<bool, Fault> {
     Ok(matches!(wants::of(tx, id)?, Some(Want::Drop(_))))
 }
 

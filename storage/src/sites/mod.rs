@@ -28,7 +28,7 @@ mod keys;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::copies::{MessageId, Origin};
+pub use self::copies::{FILES_KEY, MessageId, Origin};
 pub use self::export::Event;
 pub use self::items::{
     AccountChange, Action, Arrival, Content, Header, Item, MemberState, MessageCopy, MessageState,
@@ -86,14 +86,15 @@ fn stored_place(store: &impl Lookup) -> Result<Place, Fault> {
 /// The cluster's part, which every command needs, so the ledger keeps it.
 pub(crate) fn load_place(tx: &mut Tx<'_>) -> Result<(), Fault> {
     if tx.ledger.place.is_none() && !tx.before(version::SITES) {
-        tx.ledger.place = Some(stored_place(tx)?);
+        let place = stored_place(tx)?;
+        tx.publish_place(place);
     }
     Ok(())
 }
 
 fn set_place(tx: &mut Tx<'_>, place: Place) -> Result<(), Fault> {
     metadata::put_value(tx, keys::place(), Some(&place).filter(|it| **it != Place::Alone))?;
-    tx.ledger.place = Some(place);
+    tx.publish_place(place);
     Ok(())
 }
 
@@ -162,6 +163,10 @@ fn rejection_of<T>(result: Result<T, Refusal>) -> Result<Result<T, Rejection>, F
 impl View<'_> {
     /// This cluster's part.
     pub fn place(&self) -> Result<Place, Fault> {
-        stored_place(self)
+        self.in_hot(|hot| hot.place.clone()).map_or_else(|| stored_place(self), Ok)
+    }
+
+    pub fn is_site(&self) -> Result<bool, Fault> {
+        Ok(matches!(self.place()?, Place::Site(_)))
     }
 }

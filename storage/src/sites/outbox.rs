@@ -320,7 +320,7 @@ impl View<'_> {
 
     /// The time up to which the hub has all of this site's writes, given the present; `None` unless this is a site.
     pub fn relayed_to_ms(&self, now_ms: u64) -> Result<Option<(SiteId, u64)>, Fault> {
-        let Some(link) = link::stored(self)? else { return Ok(None) };
+        let Some(link) = self.link_to_hub()? else { return Ok(None) };
         let oldest = record(self, link.confirmed.count + 1)?;
         Ok(Some((link.name, oldest.map_or(now_ms, |it| it.at_ms).saturating_sub(1))))
     }
@@ -391,6 +391,9 @@ impl View<'_> {
             Kind::Edit if is_shown => Some(Action::Edit(message_id, copies::text_of(&message))),
             Kind::React(reaction, on) if is_shown => {
                 Some(Action::React { id: message_id, reaction: reaction.clone(), on: *on })
+            }
+            Kind::Edit | Kind::React(..) if message.is_recalled() => {
+                Some(Action::Erased(message_id))
             }
             _ => None,
         })

@@ -19,7 +19,7 @@ use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::{Refusal, Tx};
 use crate::users::access::AccessLookup as _;
 use crate::users::query::DeletionLookup as _;
-use crate::users::{AccessChange, Deletion};
+use crate::users::{AccessChange, Deletion, UserKind};
 use crate::webhooks::{FeedLimits, feed};
 
 /// A random secret, or its hash.
@@ -345,6 +345,15 @@ pub(super) fn check_command(tx: &Tx<'_>, command: &Command) -> Result<(), Refusa
     match command {
         Command::Feed { retention_limits: None } => {
             require(linked()?.next().is_none(), "sites need the feed")?;
+        }
+        Command::SetKind { user, kind: Some(UserKind::Guest { .. }) } => {
+            for (name, _) in linked()? {
+                let removed =
+                    tx.decoded::<RemovedMs>("a site's person", &keys::person_of(&name, user))?;
+                let reason =
+                    format!("a site has no guests; first run `roost site remove {name} {user}`");
+                require(removed != Some(None), &reason)?;
+            }
         }
         Command::RestoreUser { user }
         | Command::ChangeAccess { user, change: AccessChange::Restore, .. } => {

@@ -68,6 +68,12 @@ pub(crate) fn apply(tx: &mut Tx<'_>, relayed: Relayed) -> Result<Reply, Refusal>
         // The first outcome is forgotten, so the site asks what became of the message.
         _ if writer.is_repeated(tx, &action)? => Some(Outcome::Adjusted),
         Some(Outcome::Refused { .. }) => verdict,
+        _ if matches!(action, Action::Send { .. })
+            && !conversation.is_derived()
+            && tx.head(&conversation)?.is_none() =>
+        {
+            Some(Outcome::Lost)
+        }
         _ => match rejection_of(writer.run(tx, action))? {
             Ok(is_whole) => verdict.or((!is_whole).then_some(Outcome::Adjusted)),
             Err(why) => {
@@ -149,6 +155,11 @@ impl Writer<'_> {
                 }
             }
             Action::Create(group) => self.create(tx, *group)?,
+            // The recall follows, and may be refused.
+            Action::Erased(id) if self.target(tx, &id)?.is_some() => {
+                return Err(forbidden("its message was recalled before it left the site"));
+            }
+            Action::Erased(_) => {}
         }
         Ok(true)
     }

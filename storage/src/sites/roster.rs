@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{AccountChange, MAX_LISTED, Place, Roster, keys, refusals, wants};
+use super::{AccountChange, MAX_LISTED, Roster, keys, refusals, wants};
 use crate::command::Rejection;
 use crate::model::UserId;
 use crate::relations::{self, Relation};
@@ -168,8 +168,7 @@ impl View<'_> {
 
     /// Whether this cluster is a site to which the user does not belong.
     pub fn is_stranger(&self, user: &UserId) -> Result<bool, Fault> {
-        Ok(matches!(self.place()?, Place::Site(_))
-            && self.metadata_at(&keys::local_person(user))?.is_none())
+        Ok(self.is_site()? && self.metadata_at(&keys::local_person(user))?.is_none())
     }
 }
 

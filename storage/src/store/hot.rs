@@ -38,6 +38,7 @@ use crate::messages::{Change, Message, MessageDetails};
 use crate::model::{ConversationId, DeviceId, UserId};
 use crate::queues::runs::Span;
 use crate::queues::spans::HotSpan;
+use crate::sites::Place;
 use crate::streams::model::Streams;
 use crate::streams::subscriptions::{StoredUser, Subscriptions};
 use crate::users::UserRecord;
@@ -62,6 +63,8 @@ pub(crate) struct Hot {
     /// The settings version as of the last applied command. Readers see a batch's records before its end publishes `state`.
     pub(super) settings_version: u64,
     pub(super) access: AccessCounters,
+    /// The cluster's part in its sites, once a command has looked that up.
+    pub(crate) place: Option<Place>,
 }
 
 impl Hot {

@@ -221,6 +221,12 @@ impl Tx<'_> {
         RwLockUpgradableReadGuard::with_upgraded(&mut self.hot, |hot| hot.access.count(user));
     }
 
+    /// Sets the copies of the cluster's part, for commands and for readers.
+    pub(crate) fn publish_place(&mut self, place: Place) {
+        self.ledger.place = Some(place.clone());
+        RwLockUpgradableReadGuard::with_upgraded(&mut self.hot, |hot| hot.place = Some(place));
+    }
+
     /// Ends the batch: readers see its state as applied.
     pub(super) fn publish(&mut self) -> Vec<Effect> {
         let ledger = &mut *self.ledger;

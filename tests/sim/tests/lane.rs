@@ -56,6 +56,8 @@ fn a_hub_and_two_sites_break_no_promise() {
     assert_passed(&sim(&[&first, "--sites", "--seeds", "6", "--jobs", JOBS]));
     // The hub refuses the first message of a direct conversation.
     assert_passed(&sim(&["8045", "--sites"]));
+    // An unsent edit, and then a recall that does not take effect at the hub.
+    assert_passed(&sim(&["145000512", "--sites"]));
 }
 
 #[test]

@@ -13,8 +13,6 @@ pub(super) const SET_CLOCK: &str = "timedatectl set-ntp true";
 const COVERED: [&str; 3] = ["disk_hung", "voter_not_serving", "replica_not_serving"];
 /// Warnings that every node derives from the replicated state.
 const OF_THE_CLUSTER: [&str; 3] = ["backups_paused", "backup_incomplete", "webhook_paused"];
-/// Warnings about a link that waits for an administrator.
-const OF_STOPPED_LINKS: [&str; 2] = ["site_paused", "site_stopped"];
 /// Warnings that need no action.
 const HARMLESS: [&str; 3] = ["state_transfer", "backup_transfer", "slow_clients"];
 /// The command that shows more about a warning, by how its code begins.
@@ -67,15 +65,16 @@ pub(super) fn add(survey: &Survey<'_>, found: &mut Vec<Finding>) {
 
 fn from_warning(survey: &Survey<'_>, warning: &Warning, reporters: &BTreeSet<u64>) -> Finding {
     let Warning { code, message, action, name, .. } = warning;
+    let is_of_site = code.starts_with("site_");
     let severity = match warning.unhealthy {
-        true if OF_STOPPED_LINKS.contains(&code.as_str()) => Severity::Degraded,
+        true if is_of_site => Severity::Degraded,
         true => Severity::Failure,
         false if HARMLESS.contains(&code.as_str()) => Severity::Info,
         false => Severity::Warning,
     };
     let nodes = warning.node.map_or_else(|| reporters.clone(), |node| [node].into());
     let node = nodes.first().copied().unwrap_or_default();
-    let finding = match OF_THE_CLUSTER.contains(&code.as_str()) || code.starts_with("site_") {
+    let finding = match OF_THE_CLUSTER.contains(&code.as_str()) || is_of_site {
         true => Finding::new(severity, code, [], message),
         false => Finding::new(severity, code, nodes, format!("{}: {message}", named(reporters))),
     };

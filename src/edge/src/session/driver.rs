@@ -238,7 +238,7 @@ impl<L: Link> Driver<L> {
             }
             let event = self.fit_memory(event);
             let (request, unsent) = (pace::Work::of(&event), self.session.unsent_bytes());
-            self.session.step(&self.context.service, event, &mut actions);
+            self.session.step(&*self.context, event, &mut actions);
             self.pace(request, unsent);
             flow = actions.drain(..).try_for_each(|action| {
                 self.execute(action).map_continue(|event| {

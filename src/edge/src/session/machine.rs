@@ -64,16 +64,6 @@ pub(crate) trait Times {
     fn site(&self) -> Option<Box<roost_protocol::SiteProgress>>;
 }
 
-impl Times for std::sync::Arc<roost_service::Service> {
-    fn unix_ms(&self) -> u64 {
-        roost_service::Service::unix_ms(self)
-    }
-
-    fn site(&self) -> Option<Box<roost_protocol::SiteProgress>> {
-        self.site_progress()
-    }
-}
-
 /// One connection's session.
 #[derive(Debug)]
 pub(crate) struct Session {

@@ -12,40 +12,58 @@ use roost_storage::sites::{
 use super::page::{Page, Readable};
 
 /// Events that are read at a time.
-const STEP: u64 = 500;
+const STEP: usize = 500;
 
-/// Adds the events after `cursor`, up to `tail`. Returns whether it has reached that.
-pub(super) fn read(page: &mut Page<'_>, cursor: u64, tail: u64) -> Result<bool, Fault> {
-    let (mut reader, mut last) = (Reader { page, announced: BTreeSet::new() }, cursor);
-    'feed: while last < tail && !reader.page.is_full() {
-        let end = tail.min(last + STEP);
-        for (number, event) in reader.page.view.feed_events(last + 1, end)? {
-            let continues = reader.event(event)?;
-            if !continues || reader.page.is_full() {
-                last = number;
+/// Adds the events after `cursor`, up to `tail`; if they are `listed`, only those. Returns whether it has reached that.
+pub(super) fn read(
+    page: &mut Page<'_>,
+    (cursor, tail): (u64, u64),
+    listed: Option<&[u64]>,
+) -> Result<bool, Fault> {
+    let ranges: Box<dyn Iterator<Item = (u64, u64)>> = match listed {
+        Some(numbers) => Box::new(
+            numbers.chunk_by(|one, next| one + 1 == *next).map(|run| (run[0], run[run.len() - 1])),
+        ),
+        None => Box::new((cursor + 1..=tail).step_by(STEP).map(|at| (at, at + STEP as u64 - 1))),
+    };
+    let (mut reader, mut last) = (Reader { page, announced: BTreeSet::new(), offered: None }, tail);
+    'feed: for (from, to) in ranges.take_while(|(from, _)| *from <= tail) {
+        if reader.page.is_full() {
+            last = from - 1;
+            break;
+        }
+        for (number, event) in reader.page.view.feed_events(from, to.min(tail))? {
+            if reader.page.is_full() || !reader.event(event)? {
+                last = number - 1;
                 break 'feed;
             }
         }
-        last = end;
-        reader.page.charge(STEP as usize);
+        reader.page.charge((to - from + 1) as usize);
     }
+    let is_offered = reader.offered.is_some();
     if last > cursor {
         page.push(Item::Cursor(last));
     }
-    Ok(last == tail)
+    Ok(last == tail && !is_offered)
 }
 
 struct Reader<'a, 'b> {
     page: &'a mut Page<'b>,
     /// The conversations that this page has sent with all members.
     announced: BTreeSet<ConversationId>,
+    /// The conversation that it has offered. The feed continues where that fill ends.
+    offered: Option<ConversationId>,
 }
 
 impl Reader<'_, '_> {
-    /// Returns whether the page may go on.
+    /// Returns whether it has taken the event.
     fn event(&mut self, event: Event) -> Result<bool, Fault> {
         let (view, page) = (self.page.view, &mut *self.page);
         match event {
+            Event::User(user) => page.push_user(user)?,
+            // The fill brings all members, so those who have joined together need only one.
+            Event::Member(id, ..) if self.offered.as_ref() == Some(&id) => {}
+            _ if self.offered.is_some() => return Ok(false),
             Event::Sent(id, seq) => {
                 if let Some(of) = page.open(&id)?.filter(|it| it.joined_after < seq) {
                     sent(page, &of, seq)?;
@@ -67,13 +85,12 @@ impl Reader<'_, '_> {
                     page.push(Item::Reactions { conversation, id, users, is_complete: false });
                 }
             }
-            Event::Member(id, user, change) => return self.member(id, user, change),
+            Event::Member(id, user, change) => self.member(id, user, change)?,
             Event::Described(id) => {
                 if let Some(of) = page.open(&id)? {
                     page.push(Item::Header(id, Box::new(view.header(&of.id, &of.record)?)));
                 }
             }
-            Event::User(user) => page.push_user(user)?,
             Event::Relation(one, other) => {
                 for (user, other) in [(&one, &other), (&other, &one)] {
                     if page.is_reader(user) && !page.is_deleted(other)? {
@@ -96,7 +113,7 @@ impl Reader<'_, '_> {
         id: ConversationId,
         user: UserId,
         change: MemberChange,
-    ) -> Result<bool, Fault> {
+    ) -> Result<(), Fault> {
         let (view, page) = (self.page.view, &mut *self.page);
         let moves_person = change != MemberChange::Role && page.is_person(&user);
         let Some(of) = page.open(&id)? else {
@@ -104,7 +121,7 @@ impl Reader<'_, '_> {
                 let is_deleted = view.conversation(&id)?.is_none();
                 page.push(Item::Drop { conversation: id, is_deleted });
             }
-            return Ok(true);
+            return Ok(());
         };
         let state = view.member_state(&id, &user, page.now_ms)?;
         match state.filter(|_| moves_person) {
@@ -118,17 +135,16 @@ impl Reader<'_, '_> {
                     page.push_members(&of, None)?;
                 }
             }
-            // The feed continues where the fill ends.
             Some(state) => {
-                page.push(Item::Offer(id, Some(state.after)));
-                return Ok(false);
+                page.push(Item::Offer(id.clone(), Some(state.after)));
+                self.offered = Some(id);
             }
             None => {
                 page.name(&user);
                 page.push(Item::Member(id, user, state));
             }
         }
-        Ok(true)
+        Ok(())
     }
 }
 

@@ -91,7 +91,7 @@ impl World {
     pub(crate) fn check_outcome(&mut self, site: usize, number: u64, request: &Request) {
         let name = self.sites[site].name.clone();
         let outcome = self.hub.view(|view| view.site_outcomes(&name, number - 1)).pop();
-        if let Some((_, Outcome::Refused { .. })) = outcome {
+        if let Some((_, Outcome::Refused { .. } | Outcome::Lost)) = outcome {
             self.sites[site].refused.insert(number);
         } else if let Action::Send { seq, hash, content, .. } = &request.action {
             let id = MessageId { place: name, seq: *seq, hash: *hash };

@@ -129,6 +129,7 @@ fn up(vectors: &mut Vectors) {
         Recall(id(7)),
         React { id: id(7), reaction: "+1".into(), on: true },
         Create(Box::new(NewGroup { header: *header(), members: vec![user("bob")] })),
+        Erased(id(7)),
     }
     variants! { vectors, Want:
         Conversations(user("bob"), Some(group())),
@@ -147,7 +148,7 @@ fn up(vectors: &mut Vectors) {
 fn down(vectors: &mut Vectors) {
     let (outcomes, items) = (vec![(7, Outcome::Adjusted)], vec![Item::Cursor(8)]);
     vectors.add("Answer", &Answer { position: POSITION, outcomes, items, moment: Some(MOMENT) });
-    variants! { vectors, Outcome: Adjusted, Refused { reason: "why".into(), keeps_text: true } }
+    variants! { vectors, Outcome: Adjusted, Refused { reason: "why".into(), keeps_text: true }, Lost }
     variants! { vectors, Arrival: InOrder, Changed, Asked }
     variants! { vectors, Trouble: Diverged, Revoked, Paused, Outdated }
     variants! { vectors, MessageState:

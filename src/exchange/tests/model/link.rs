@@ -108,8 +108,9 @@ impl World {
         {
             self.hub.must(command);
         }
-        let answer =
-            self.hub.view(|view| hub::answer(view, (name, &record), &call, &Shared, now_ms));
+        let answer = self.hub.view(|view| {
+            hub::answer(view, (name, &record), &call, (&Shared, &self.hub.concerns), now_ms)
+        });
         let answer = wire::decode(&wire::encode(&answer), wire::MAX_ANSWER_BYTES).unwrap();
         self.check_answer(site, &call, &answer);
         self.note_hidden(site, &answer);

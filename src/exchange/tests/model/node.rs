@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
+use roost_exchange::hub::Concerns;
 use roost_storage::command::{Batch, Command, Outcome};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::engine::{Direction, Engine};
@@ -22,6 +23,7 @@ pub(crate) struct Node {
     pub(crate) store: Store,
     pub(crate) log: Vec<Vec<u8>>,
     pub(crate) now_ms: u64,
+    pub(crate) concerns: Concerns,
 }
 
 fn open(disk: &SimDisk, engine: &Arc<dyn Engine>) -> Store {
@@ -45,7 +47,14 @@ impl Node {
     /// A node that has applied this log.
     pub(crate) fn of(log: Vec<Vec<u8>>, now_ms: u64) -> Self {
         let (disk, engine) = (SimDisk::new(), Arc::new(MemoryEngine::new()) as Arc<dyn Engine>);
-        let node = Self { store: open(&disk, &engine), disk, engine, log, now_ms };
+        let node = Self {
+            store: open(&disk, &engine),
+            disk,
+            engine,
+            log,
+            now_ms,
+            concerns: Concerns::default(),
+        };
         node.replay();
         node
     }
@@ -61,6 +70,7 @@ impl Node {
     pub(crate) fn restart(&mut self) {
         let before = self.store.digest();
         self.store = open(&self.disk, &self.engine);
+        self.concerns = Concerns::default();
         self.replay();
         assert_eq!(self.store.digest(), before);
     }

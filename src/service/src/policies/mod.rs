@@ -27,7 +27,6 @@ use crate::Service;
 use crate::conversations::change::details;
 use crate::convert::{conversation_id, user_id, user_ids};
 use crate::errors::{error, submit_error};
-use crate::settings::active::Active;
 use roost_api::policies::GroupVisibility;
 
 pub(crate) use roost_api::policies::{PolicySet as Policies, PushTokens, Recipients, Whom};
@@ -140,26 +139,23 @@ impl Policy<'_> {
         user: &UserId,
     ) -> Result<Vec<Ground>, ErrorBody> {
         // The audience first: whom it excludes learns nothing about who exists.
-        let preconditions = match self.restricts_audience(policies) {
-            true => self.authorize_audience(service, policies, user.clone()).await?,
-            false => Vec::new(),
-        };
+        let preconditions = self.authorize_reach(service, policies, user).await?;
         if policies.recipients == Recipients::Known {
             check_exist(service, self.named()).await?;
         }
         Ok(preconditions)
     }
 
-    /// Checks only whom it reaches, for a request that creates no user.
-    pub(crate) async fn permits(
+    /// [`Self::authorize`] for a request that creates no user.
+    pub(crate) async fn authorize_reach(
         self,
         service: &Service,
-        Active { policies, .. }: &Active,
+        policies: &Policies,
         user: &UserId,
-    ) -> Result<(), ErrorBody> {
+    ) -> Result<Vec<Ground>, ErrorBody> {
         match self.restricts_audience(policies) {
-            true => self.authorize_audience(service, policies, user.clone()).await.map(drop),
-            false => Ok(()),
+            true => self.authorize_audience(service, policies, user.clone()).await,
+            false => Ok(Vec::new()),
         }
     }
 

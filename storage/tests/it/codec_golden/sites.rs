@@ -127,6 +127,7 @@ pub(super) fn values(vectors: &mut Vectors) {
         refused_at_ms: 300,
         reason: "why".into(),
         text: Some("ho".into()),
+        seq: 9,
     };
     vectors.add("Refused", &refused);
     let origin = Some(Box::new(Origin { id: message(), written_at_ms: 300, is_refused: true }));

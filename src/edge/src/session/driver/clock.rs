@@ -131,3 +131,13 @@ impl<L: Link> Driver<L> {
         self.deadlines.alarm = self.now + left.min(MAX_TIMER);
     }
 }
+
+impl crate::session::machine::Times for Context {
+    fn unix_ms(&self) -> u64 {
+        self.service.unix_ms()
+    }
+
+    fn site(&self) -> Option<Box<roost_protocol::SiteProgress>> {
+        self.site_progress()
+    }
+}

@@ -3,11 +3,12 @@
 use roost_storage::command::{Actor, Command, Rejection};
 use roost_storage::members::MuteOrBan;
 use roost_storage::messages::Revision;
+use roost_storage::queues::ItemContent;
 use roost_storage::sites::{RefusedAction, SiteChange};
 use roost_storage::users::{AccessChange, UserKind};
 
 use super::{HUB, SHIP, crew};
-use crate::world::user;
+use crate::world::{World, user};
 
 #[test]
 fn one_who_has_left_the_group_is_heard_until_the_site_knows() {
@@ -153,13 +154,85 @@ fn the_filters_refusal_and_rewrite_come_down() {
 fn a_site_has_no_guests() {
     let (mut world, id) = crew();
     world.say(SHIP, "ann", &id, "as a guest");
+    let guest = |name| Command::SetKind {
+        user: user(name),
+        kind: Some(UserKind::Guest { until_ms: None }),
+    };
+    let refusal = world.hub.run(guest("ann")).unwrap_err().to_string();
+    assert!(refusal.contains("roost site remove ship ann"), "{refusal}");
+    world.change_site(0, SiteChange::Remove(vec![user("ann")])).unwrap();
     for name in ["ann", "gus"] {
-        let kind = Some(UserKind::Guest { until_ms: None });
-        world.hub.must(Command::SetKind { user: user(name), kind });
+        world.hub.must(guest(name));
     }
     let added = world.change_site(0, SiteChange::Add(vec![user("gus")]));
     assert!(matches!(added, Err(Rejection::BadRequest(_))), "{added:?}");
     world.converge();
     world.assert_everywhere(&id, &[]);
     assert!(world.node(SHIP).view(|view| view.is_stranger(&user("ann"))));
+}
+
+#[test]
+fn a_banned_author_finds_the_refusal_in_the_queue_also_once_the_conversation_is_dropped() {
+    for (others, hears_of_the_ban_first) in
+        [(&["ann"][..], false), (&["ann", "bob"], true), (&["ann"], true)]
+    {
+        let (mut world, _) = crew();
+        let id = world.group(HUB, "fay", others);
+        world.converge();
+        let seq = world.say(SHIP, "ann", &id, "unwelcome");
+        let (actor, payload) = (Actor::Admin, MuteOrBan::Banned { on: true });
+        world.hub.must(Command::Restrain {
+            actor,
+            conversation: id.clone(),
+            user: user("ann"),
+            payload,
+        });
+        if hears_of_the_ban_first {
+            world.sites[0].known = Default::default();
+        }
+        world.converge();
+        world.node(SHIP).store.checkpoint().unwrap();
+        world.node(SHIP).restart();
+        let told = |world: &mut World, name| {
+            let node = world.node(SHIP);
+            let items = node.view(|view| view.queue_page(&user(name), 0, 99, node.now_ms)).items;
+            items.iter().any(|item| matches!(&item.content, ItemContent::Recalled { conversation, message }
+                if (conversation, message.seq) == (&id, seq) && message.origin().unwrap().is_refused))
+        };
+        assert!(told(&mut world, "ann"), "{others:?}");
+        assert!(!told(&mut world, "cat"));
+        world.pass_days(92);
+        world.converge();
+        assert!(!told(&mut world, "ann"));
+    }
+}
+
+#[test]
+fn an_edit_and_a_reaction_that_a_recall_has_erased_are_listed_unless_their_message_never_arrived() {
+    let (mut world, id) = crew();
+    let relayed = world.say(SHIP, "ann", &id, "first");
+    world.converge();
+    let unsent = world.say(SHIP, "ann", &id, "second");
+    for seq in [relayed, unsent] {
+        world
+            .revise(SHIP, &user("ann"), (&id, seq), Revision::Edit { body: "new".into() })
+            .unwrap();
+        let (conversation, reaction) = (id.clone(), "a".into());
+        world.node(SHIP).must(Command::React {
+            user: user("bob"),
+            conversation,
+            seq,
+            reaction,
+            on: true,
+        });
+        world.revise(SHIP, &user("ann"), (&id, seq), Revision::Recall).unwrap();
+    }
+    world.converge();
+    world.assert_everywhere(&id, &[]);
+    let listed =
+        Vec::from_iter(world.refused().iter().map(|it| (it.action, it.seq, it.text.clone())));
+    assert_eq!(
+        listed,
+        [(RefusedAction::Edit, relayed, None), (RefusedAction::React, relayed, None)]
+    );
 }

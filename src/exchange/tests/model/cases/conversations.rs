@@ -9,6 +9,7 @@ use roost_storage::sites::SiteChange;
 use roost_storage::users::AccessChange;
 
 use super::{HUB, MINE, SHIP, crew, sent, texts};
+use crate::node::Node;
 use crate::world::{World, user};
 
 #[test]
@@ -160,4 +161,46 @@ fn a_large_group_is_filled_dropped_and_filled_again() {
     assert_eq!(world.texts(HUB, &id), ["first", "second"]);
     world.node(SHIP).store.checkpoint().unwrap();
     world.node(SHIP).restart();
+}
+
+#[test]
+fn people_who_join_a_conversation_together_need_one_fill() {
+    let entries = |people: &[&str]| {
+        let (mut world, _) = crew();
+        let id = world.group(HUB, "fay", &[]);
+        world.say(HUB, "fay", &id, "earlier");
+        world.settle();
+        let before = world.link(0).step;
+        world.add(&id, people.iter().copied().map(user).collect());
+        world.converge();
+        assert_eq!(world.texts(SHIP, &id), ["earlier"]);
+        assert_eq!(world.node(SHIP).view(|view| view.member_count(&id)), people.len() + 1);
+        world.link(0).step - before
+    };
+    // The profiles of the two others come too.
+    assert!(entries(&["ann", "bob", "cat"]) <= entries(&["ann"]) + 2);
+}
+
+#[test]
+fn a_hub_wakes_only_the_sites_that_an_event_concerns() {
+    let (mut world, both) = crew();
+    let [ship, shore] = [["ann"], ["gus"]].map(|members| world.group(HUB, "fay", &members));
+    world.settle();
+    for (id, expected) in [(&shore, &[][..]), (&ship, &["ship"]), (&both, &["mine", "ship"])] {
+        let scan = |hub: &Node| hub.view(|view| hub.concerns.scan(view));
+        scan(&world.hub);
+        world.say(HUB, "fay", id, "text");
+        assert_eq!(Vec::from_iter(scan(&world.hub).iter().map(ToString::to_string)), expected);
+    }
+}
+
+#[test]
+fn a_site_that_has_more_events_than_the_hub_remembers_gets_them_all() {
+    let (mut world, id) = crew();
+    world.settle();
+    for _ in 0..4_200 {
+        world.say(HUB, "fay", &id, "text");
+    }
+    world.converge();
+    assert_eq!(world.texts(SHIP, &id).len(), 4_200);
 }

@@ -85,6 +85,7 @@ fn a_restored_hub_pauses_its_sites_and_then_gets_their_writes_again() {
     world.say(SHIP, "ann", &own, "in the ship's group");
     world.say(SHIP, "ann", &id, "replayed");
     world.converge();
+    world.say(SHIP, "ann", &lost, "never confirmed");
     world.restore(HUB, backup, false);
     world.call();
     assert_eq!(world.ship().state, SiteState::Paused);
@@ -97,7 +98,7 @@ fn a_restored_hub_pauses_its_sites_and_then_gets_their_writes_again() {
         assert_eq!(world.texts(place, &id), ["only at the sites", "replayed", "after"]);
     }
     world.assert_everywhere(&own, &["in the ship's group"]);
-    assert_eq!(world.texts(SHIP, &lost), ["orphaned", "not discarded"]);
+    assert_eq!(world.texts(SHIP, &lost), ["orphaned", "not discarded", "never confirmed"]);
     let refusal = world.try_say(SHIP, "ann", &lost, "more").unwrap_err().to_string();
     assert!(refusal.contains("read-only"), "{refusal}");
 }
