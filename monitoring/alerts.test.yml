@@ -62,6 +62,40 @@ tests:
         exp_alerts:
           - exp_labels: {code: push_failing, name: ios, node: '1', severity: warning}
             exp_annotations: {summary: 'push_failing of ios at node 1', to_do: 'roost status shows the cause and the next command'}
+  - name: a stopped site and a silent one are one alert each
+    interval: 1m
+    input_series:
+      - {series: 'roost_finding{instance="a", code="site_stopped", level="degraded", node="", name="mine"}', values: '1x40'}
+      - {series: 'roost_finding{instance="b", code="site_stopped", level="degraded", node="", name="mine"}', values: '1x40'}
+      - {series: 'roost_finding{instance="a", code="site_silent", level="warning", node="", name="ship"}', values: '1x40'}
+      - {series: 'roost_site_link_up{instance="a", site="ship"}', values: '0x40'}
+      - {series: 'roost_site_access_pending{instance="a", site="ship"}', values: '1x40'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: RoostFinding
+        exp_alerts:
+          - exp_labels: {code: site_stopped, name: mine, severity: warning}
+            exp_annotations: {summary: 'site_stopped of mine', to_do: 'roost status shows the cause and the next command'}
+          - exp_labels: {code: site_silent, name: ship, severity: warning}
+            exp_annotations: {summary: 'site_silent of ship', to_do: 'roost status shows the cause and the next command'}
+      - {eval_time: 35m, alertname: RoostSiteAccessPending, exp_alerts: []}
+  - name: a site that calls one node and confirms no change of access, and one that does
+    interval: 1m
+    input_series:
+      - {series: 'roost_site_link_up{instance="a", site="ship"}', values: '0x40'}
+      - {series: 'roost_site_link_up{instance="b", site="ship"}', values: '1x40'}
+      - {series: 'roost_site_access_pending{instance="a", site="ship"}', values: '1x40'}
+      - {series: 'roost_site_access_pending{instance="b", site="ship"}', values: '1x40'}
+      - {series: 'roost_site_link_up{instance="a", site="shop"}', values: '1x40'}
+      - {series: 'roost_site_access_pending{instance="a", site="shop"}', values: '1x5 0x25 1x10'}
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: RoostSiteAccessPending
+        exp_alerts:
+          - exp_labels: {site: ship, severity: warning}
+            exp_annotations:
+              summary: "The site ship has contact, but has not confirmed a change of access"
+              to_do: "Suspended people may still chat there. Run roost status at the site"
   - name: a search index in trouble at a, a healthy one at b, and none at c
     interval: 1m
     input_series:

@@ -71,6 +71,14 @@ groups:
         annotations:
           summary: "The webhook {{ $labels.webhook }} is {{ $value }} events behind"
           to_do: "roost webhook status shows how its receiver responds"
+      - alert: RoostSiteAccessPending
+        # While the link is down, the finding site_silent covers it.
+        expr: max by (site) (roost_site_access_pending) == 1 and max by (site) (roost_site_link_up) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The site {{ $labels.site }} has contact, but has not confirmed a change of access"
+          to_do: "Suspended people may still chat there. Run roost status at the site"
       - alert: RoostWeChatCallbacksUncommitted
         expr: sum by (name) (increase(roost_wechat_callbacks_total{outcome="uncommitted"}[10m])) > 2
         labels: {severity: critical}

@@ -5,8 +5,8 @@ use std::fs;
 
 use crate::support::TestNode;
 
-/// Metrics that appear only with peers, webhooks, requests or a certificate.
-const CONDITIONAL_METRICS: [&str; 9] = [
+/// Metrics that appear only with peers, webhooks, requests, sites or a certificate.
+const CONDITIONAL_METRICS: [&str; 17] = [
     "roost_finding",
     "roost_wechat_callbacks_total",
     "roost_certificate_expiry_timestamp_seconds",
@@ -16,6 +16,14 @@ const CONDITIONAL_METRICS: [&str; 9] = [
     "roost_peer_clock_ahead_ms",
     "roost_webhook_lag_events",
     "roost_sessions",
+    "roost_site_link_up",
+    "roost_site_last_contact_time_ms",
+    "roost_site_unsent_writes",
+    "roost_site_unsent_age_seconds",
+    "roost_site_behind",
+    "roost_site_access_pending",
+    "roost_site_refused_writes",
+    "roost_site_clock_ahead_ms",
 ];
 
 /// The metrics that a text names.

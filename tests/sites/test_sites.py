@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import http.client
 import json
+import re
 import shutil
 import socket
 import threading
+import time
 import uuid
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, suppress
@@ -33,6 +35,13 @@ def bodies(node: Node, conversation: str) -> list[str]:
 
 def own(node: Node) -> Json:
     return dict(json.loads(node.run("site", "status", "--json"))["sites"][0])
+
+
+def metrics(node: Node) -> dict[str, float]:
+    """The ship's metrics, by their names after `roost_site_`."""
+    text = node.api.request_once("GET", "/metrics")[1].decode()
+    samples = re.findall(r'^roost_site_(\w+)\{site="ship"\} (.+)$', text, re.MULTILINE)
+    return {name: float(value) for name, value in samples}
 
 
 def finding(node: Node, code: str) -> Json:
@@ -113,6 +122,7 @@ def test_three_commands_join_a_site_which_gets_only_what_its_people_may_read(fle
     secret = fleet.create("cleo", "dan")
     say(hub, "cleo", "for the shore only", conversation=secret)
     assert b"hub_link" not in ship.api.request_once("GET", "/metrics")[1]
+    assert b"roost_site_" not in hub.api.request_once("GET", "/metrics")[1]
     replaced, invitation = fleet.invite(), fleet.invite()
     assert "1 conversations with 1 messages" in hub.run("site", "add", "ship", "ann", "--dry-run")
     assert "nobody" in hub.run_failing("site", "add", "ship", "ann", "nobody", "--dry-run")
@@ -166,6 +176,11 @@ def test_people_chat_without_the_link_and_see_what_has_not_left(fleet: Fleet) ->
         for node in hub, ship:
             assert finding(node, "site_silent")["severity"] == "warning"
             assert node.api.call("GET", "/v1/cluster/verdict")["code"] == "ok"
+            assert 10 < time.time() - metrics(node)["last_contact_time_ms"] / 1_000 < 600
+        until("the link is down", lambda: metrics(hub)["link_up"] == metrics(ship)["link_up"] == 0)
+        assert metrics(ship)["unsent_writes"] == own(ship)["unsent"] > 0
+        assert 1 < metrics(ship)["unsent_age_seconds"] < 600
+        assert metrics(hub)["behind"] > 0
     ship.crash()
     ship.serve()
     fleet.mend()
@@ -200,6 +215,7 @@ def test_the_hub_refuses_visibly_by_its_bans_filter_and_policies(fleet: Fleet) -
     fleet.cut()
     hub.api.call("PUT", f"/v1/conversations/{group}/banned/bob", {})
     hub.run("policy", "groups=back_end")
+    assert metrics(hub)["access_pending"] == 1
     for user, body in ("bob", "let me stay"), ("ann", "spam"), ("ann", "damn"), ("ann", "fine"):
         say(ship, user, body, conversation=group)
     ship.api.act("ann", "create_conversation", kind="group", members=["bob"], client_id="1")
@@ -217,6 +233,9 @@ def test_the_hub_refuses_visibly_by_its_bans_filter_and_policies(fleet: Fleet) -
     found = [(it["action"], it["text"]) for it in refused]
     assert found == [("send", "let me stay"), ("send", "spam"), ("create", None)]
     assert "no advertisements" in ship.run("site", "refused")
+    settled = {"link_up": 1, "unsent_writes": 0, "unsent_age_seconds": 0, "refused_writes": 3}
+    until("the ship's metrics", lambda: settled.items() <= metrics(ship).items())
+    until("the hub's", lambda: (settled | {"access_pending": 0}).items() <= metrics(hub).items())
 
 
 def test_a_suspension_ends_a_session_at_the_site_and_a_revocation_the_link(fleet: Fleet) -> None:
@@ -239,7 +258,9 @@ def test_a_suspension_ends_a_session_at_the_site_and_a_revocation_the_link(fleet
     ship.run("site", "join", invitation)
     fleet.shows(hub, ["welcome", "after the theft", "still here"])
     hub.run("site", "revoke", "ship")
+    assert metrics(hub)["link_up"] == 0
     hub.run("site", "forget", "ship")
+    assert metrics(hub) == {}
     hub.run("erasure", "status")
 
 
@@ -305,6 +326,7 @@ def test_a_site_whose_clock_is_ahead_is_named_and_writes_nothing_into_the_future
     *_, message = hub.api.history(fleet.group, None)
     assert message["origin"]["written_at_ms"] <= message["at_ms"]
     assert "minutes" in finding(hub, "site_clock")["reason"]
+    assert metrics(hub)["clock_ahead_ms"] == pytest.approx(3 * 3_600_000, abs=60_000)
 
 
 def test_a_restored_site_stops_until_it_joins_again(fleet: Fleet) -> None:

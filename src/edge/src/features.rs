@@ -81,6 +81,10 @@ impl roost_service::Features for Features {
         self.backups.schedule_health()
     }
 
+    fn sites(&self) -> Result<roost_api::sites::Sites, ErrorBody> {
+        self.sites.status_inline()
+    }
+
     fn follow_settings(&self) {
         self.sites.follow();
     }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use roost_api::Deleted;
 use roost_api::backups::BackupHealth;
+use roost_api::sites::Sites;
 use roost_api::wechat::Follower;
 use roost_cluster::{Cluster, Committed, Pending, SubmitError, Wait};
 use roost_config::auth::{Auth, Credential};
@@ -55,6 +56,9 @@ pub trait Features: Send + Sync {
 
     /// The health of the scheduled backups, if there are any.
     fn backup_health(&self) -> Option<BackupHealth>;
+
+    /// A hub's sites, or a site's own link. It blocks, and reads no record in a cluster without sites.
+    fn sites(&self) -> Result<Sites, ErrorBody>;
 
     /// Starts what this node's settings now ask for. It is called after each change, and now and then.
     fn follow_settings(&self);

@@ -13,6 +13,7 @@ mod memory;
 mod outbound_calls;
 mod recent;
 mod search;
+mod sites;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -175,6 +176,7 @@ metrics! {
         synced: TimingsHistogram = "fsync_seconds",
             "Time to fsync Raft log entries to disk, in seconds";
         pub backups: backups::BackupMetrics = group;
+        pub(crate) sites: sites::SiteMetrics = group;
     }
 }
 

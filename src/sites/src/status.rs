@@ -7,7 +7,9 @@ use roost_exchange::wire::VERSION;
 use roost_protocol::ErrorBody;
 use roost_storage::Fault;
 use roost_storage::model::{SiteId, UserId};
-use roost_storage::sites::{Link, MAX_LISTED, Refused, RefusedAction, Site, SiteState, Trouble};
+use roost_storage::sites::{
+    Link, MAX_LISTED, Place, Refused, RefusedAction, Site, SiteState, Trouble,
+};
 use roost_storage::store::View;
 
 use crate::needs::Admin;
@@ -80,6 +82,28 @@ fn of_link(view: &View<'_>, link: &Link) -> Result<SiteStatus, Fault> {
     })
 }
 
+/// What the store says about the links.
+#[derive(Default)]
+struct Recorded {
+    hub: Option<String>,
+    /// Each link, with its site's name and its `warn_after_ms`.
+    all: Vec<(SiteStatus, SiteId, u64)>,
+}
+
+fn recorded(view: &View<'_>) -> Result<Recorded, Fault> {
+    if view.place()? == Place::Alone {
+        return Ok(Recorded::default());
+    }
+    let (link, mut all) = (view.link_to_hub()?, Vec::new());
+    for (name, site) in view.sites()? {
+        all.push((of_site(view, &name, &site)?, name, site.warn_after_ms));
+    }
+    if let Some(link) = &link {
+        all.push((of_link(view, link)?, link.name.clone(), link.warn_after_ms));
+    }
+    Ok(Recorded { hub: link.map(|link| link.url), all })
+}
+
 fn refused_out(refused: Refused) -> RefusedWrite {
     let Refused { user, conversation, action, written_at_ms, refused_at_ms, reason, text, .. } =
         refused;
@@ -108,17 +132,17 @@ impl Sites {
     }
 
     pub(crate) async fn own_status(&self) -> Result<api::Sites, ErrorBody> {
-        let read = self.core.reads.view(|view| {
-            let (link, mut all) = (view.link_to_hub()?, Vec::new());
-            for (name, site) in view.sites()? {
-                all.push((of_site(view, &name, &site)?, name, site.warn_after_ms));
-            }
-            if let Some(link) = &link {
-                all.push((of_link(view, link)?, link.name.clone(), link.warn_after_ms));
-            }
-            Ok((link.map(|link| link.url), all))
-        });
-        let ((hub, all), now_ms) = (read.await?, self.now_ms());
+        Ok(self.with_contacts(self.core.reads.view(recorded).await?))
+    }
+
+    /// Like [`Self::status`], on the calling thread.
+    pub fn status_inline(&self) -> Result<api::Sites, ErrorBody> {
+        Ok(self.with_contacts(self.core.reads.read_inline(recorded)?))
+    }
+
+    /// Adds what this node knows from its own calls.
+    fn with_contacts(&self, Recorded { hub, all }: Recorded) -> api::Sites {
+        let now_ms = self.now_ms();
         let (contacts, error) = (self.contacts.lock(), self.error.lock());
         let sites = all.into_iter().map(|(mut status, name, warn_after_ms)| {
             let own_ms = contacts.get(&name).copied();
@@ -129,7 +153,7 @@ impl Sites {
             }
             SiteStatus { contact_ms: status.contact_ms.max(own_ms), error: error.clone(), ..status }
         });
-        Ok(api::Sites { hub, sites: sites.collect() })
+        api::Sites { hub, sites: sites.collect() }
     }
 
     /// A page of this site's writes that its hub has refused.

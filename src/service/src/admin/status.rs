@@ -122,6 +122,7 @@ impl Service {
             self.metrics.certificate.refresh(&self);
             self.metrics.outbound.refresh(&self.health);
             self.metrics.memory.refresh(&self);
+            self.metrics.sites.refresh(&self);
             self.metrics.files(&self.cluster, self.transfers.taken());
             self.metrics.search.refresh(&self.hub.search_index().status());
             self.metrics.exposition(&self.cluster, self.hub.devices())

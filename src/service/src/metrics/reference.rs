@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
+use roost_api::sites::{SiteStatus, Sites};
 use roost_reference::{check, code_list, prose, root, sentence, table};
 use roost_storage::timings::Timings;
 
@@ -24,7 +25,7 @@ const INTRODUCTION: &str = "\
 Every metric of `GET /metrics`, with its name and type in the Prometheus text format. [Monitoring](../operations/monitoring.md)
 covers scraping, alerts and the dashboard.
 
-- A metric with labels appears only while it has a sample: for example after the first connection, or with a webhook, a peer
+- A metric with labels appears only while it has a sample: for example after the first connection, or with a webhook, a peer, a site
   or an HTTPS certificate.
 - A histogram has the series `_bucket` (with the label `le`), `_sum` and `_count`.
 - A `process_` metric is omitted if the operating system does not report it.";
@@ -50,6 +51,8 @@ fn exposition() -> String {
     metrics.outbound.add_samples();
     metrics.memory.add_samples();
     metrics.jobs.set("", false, 0, Some(0.0));
+    let site = SiteStatus { contact_ms: Some(0), skew_ms: Some(0), ..SiteStatus::default() };
+    metrics.sites.set(&Sites { hub: None, sites: vec![site] }, 0);
     metrics.acknowledged.refresh(&Timings::default());
     metrics.synced.refresh(&Timings::default());
 
