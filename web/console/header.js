@@ -24,6 +24,7 @@ const LINKED = /** @type {const} */ ([
   'filter',
   'webhooks',
   'push',
+  'sites',
   'policies',
   'tokens',
 ])

@@ -9,6 +9,7 @@
 //   #/filter                  the message filter
 //   #/webhooks                the webhooks and their delivery status
 //   #/push                    push senders and WeChat bridges
+//   #/sites                   a hub's sites, or a site's own link
 //   #/policies                what users may do
 //   #/tokens, #/tokens/USER   a token for a user
 
@@ -32,6 +33,7 @@ import { policiesView } from './policies-view.js'
 import { pushView } from './push-view.js'
 import { reportsView } from './reports-view.js'
 import { searchView } from './search-view.js'
+import { sitesView } from './sites-view.js'
 import { tokensView } from './tokens-view.js'
 import { userView } from './user-view.js'
 import { usersView } from './users-view.js'
@@ -52,6 +54,7 @@ const VIEWS = {
   filter: filterView,
   webhooks: webhooksView,
   push: pushView,
+  sites: sitesView,
   policies: policiesView,
   tokens: tokensView,
 }

@@ -131,6 +131,13 @@ export class ClusterMonitor {
     return new Map(responses.filter(Boolean).map((response) => [response.node, response]))
   }
 
+  /** Asks all nodes for a response that does not name its node. It fails unless one answers. @param {string} path @returns {Promise<any[]>} */
+  async fromAll(path) {
+    if (!this.#nodes.size) await this.#discover()
+    const responses = await Promise.all(this.#origins().map((origin) => this.#try(origin, path)))
+    return responses.some(Boolean) ? responses.filter(Boolean) : [await this.api.get(path)]
+  }
+
   /** Asks the leader for what it knows best, or else any node. @param {string} path @returns {Promise<any>} */
   async fromLeader(path) {
     const leader = this.#cluster?.leader

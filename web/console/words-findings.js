@@ -87,6 +87,30 @@ const FINDINGS = {
   },
   backups_pending: { en: 'No scheduled backup has succeeded yet', zh: ['还没有成功的定时备份', '请等待。'] },
   backups_paused: { en: 'Scheduled backups are paused', zh: ['定时备份已暂停'] },
+  site_silent: {
+    en: 'The link of the site {name} is silent',
+    zh: ['站点 {name} 的链路没有联系', '请检查链路。站点的人员可以继续聊天，他们的写入会等待发出。'],
+  },
+  site_backlog: {
+    en: 'Writes of the site {name} have waited long',
+    zh: ['站点 {name} 的写入已等待很久', '慢速链路会自行追上。否则请检查主服务器的过滤器和磁盘空间。'],
+  },
+  site_stopped: {
+    en: 'The link of the site {name} has stopped',
+    zh: [
+      '站点 {name} 的链路已停止',
+      '如果版本不兼容，请先升级主服务器，再升级站点。否则请停止其他副本，再重新邀请并加入。',
+    ],
+  },
+  site_paused: {
+    en: 'The site {name} is paused',
+    zh: ['站点 {name} 已暂停', '请先在主服务器上重做备份之后的停用、删除和吊销，再恢复该站点。'],
+  },
+  site_reinstalled: {
+    en: 'The site {name} was installed again',
+    zh: ['站点 {name} 已被重新安装', '它的部分写入可能已丢失。请告知其人员，再用“恢复”清除此提示。'],
+  },
+  site_clock: { en: 'The clock of the site {name} is wrong', zh: ['站点 {name} 的时钟不准', SET_CLOCK] },
 }
 
 /** The titles of families of codes, by how a code begins. @type {[string, Words][]} */

@@ -98,6 +98,7 @@ for (const locale of LANGUAGES) {
       filter: ['filter', 'form .choices'],
       webhooks: ['webhooks', '.hook .badge.bad'],
       push: ['push', '.copyable'],
+      sites: ['sites', '.card.stack:has(+ .hooks)'],
       policies: ['policies', 'form.card'],
       tokens: ['tokens/bob', 'form.card'],
     }
