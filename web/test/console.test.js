@@ -366,7 +366,7 @@ nightly('without a quorum, each view shows what a node has, or says why it canno
   })) {
     await page.evaluate((view) => location.assign(`#/${view}`), view)
     await page.reload()
-    await shown.or(unavailable).waitFor()
+    await shown.or(unavailable).first().waitFor()
     await page.getByText('this view may be unavailable').waitFor()
     assert.equal(await page.evaluate('window.praised'), false)
   }
