@@ -213,13 +213,14 @@ impl Writer<'_> {
         permit_system_revision(tx, role, old, right)
     }
 
-    /// The message that a request names, if its user sees it.
+    /// The message that a request names, unless it is gone. One that is hidden from the user is refused.
     fn target(self, tx: &Tx<'_>, id: &MessageId) -> Result<Option<Message>, Refusal> {
         let Some(head) = tx.head(self.id)? else { return Ok(None) };
+        let Some(copy) = copies::find(tx, (self.id, &SiteId::hub()), id)? else { return Ok(None) };
         let hidden_to = tx.pre_join_hidden_to(self.id, head.terms, self.user)?;
-        match copies::find(tx, (self.id, &SiteId::hub()), id)? {
-            Some(it) if it.seq > hidden_to => Ok(visible_message(tx, self.id, &head, it.seq)?),
-            _ => Ok(None),
+        match visible_message(tx, self.id, &head, copy.seq)? {
+            Some(_) if copy.seq <= hidden_to => Err(no_message().into()),
+            message => Ok(message),
         }
     }
 

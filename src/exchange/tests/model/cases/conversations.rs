@@ -4,8 +4,9 @@ use roost_exchange::hub::{HISTORY_MESSAGES, estimate};
 use roost_storage::command::{Actor, Command};
 use roost_storage::conversations::{ConversationUpdate, Terms};
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
-use roost_storage::messages::{Extras, Target};
-use roost_storage::sites::SiteChange;
+use roost_storage::messages::{Extras, Revision, Target};
+use roost_storage::model::ConversationId;
+use roost_storage::sites::{RefusedAction, SiteChange};
 use roost_storage::users::AccessChange;
 
 use super::{HUB, MINE, SHIP, crew, sent, texts};
@@ -117,10 +118,7 @@ fn a_conversation_arrives_with_30_days_and_their_times() {
     assert_eq!(world.read(SHIP, None, &id)[0].at_ms, world.read(HUB, None, &id)[1].at_ms);
 }
 
-#[test]
-fn a_hidden_past_stays_at_the_hub_and_is_hidden_from_later_members_at_the_site() {
-    let mut world = World::new(0);
-    let id = world.group(HUB, "fay", &[]);
+fn hide_past(world: &mut World, id: &ConversationId) {
     let terms = Terms { hides_past: Some(true), ..Terms::default() };
     world.hub.must(Command::Govern {
         actor: Actor::Admin,
@@ -129,6 +127,28 @@ fn a_hidden_past_stays_at_the_hub_and_is_hidden_from_later_members_at_the_site()
         update: Box::new(ConversationUpdate { terms, ..ConversationUpdate::default() }),
         governance: Box::default(),
     });
+}
+
+#[test]
+fn the_recall_of_a_message_that_is_now_hidden_from_its_author_is_refused() {
+    let (mut world, id) = crew();
+    world.say(SHIP, "ann", &id, "early");
+    world.converge();
+    hide_past(&mut world, &id);
+    world.leave("ann", &id);
+    world.add(&id, vec![user("ann")]);
+    world.revise(SHIP, &user("ann"), (&id, 1), Revision::Recall).unwrap();
+    world.converge();
+    world.assert_everywhere(&id, &["early"]);
+    let [refused] = &world.refused()[..] else { panic!("{:?}", world.refused()) };
+    assert_eq!(refused.action, RefusedAction::Recall);
+}
+
+#[test]
+fn a_hidden_past_stays_at_the_hub_and_is_hidden_from_later_members_at_the_site() {
+    let mut world = World::new(0);
+    let id = world.group(HUB, "fay", &[]);
+    hide_past(&mut world, &id);
     for (text, next) in [("secret", "ann"), ("for Ann", "bob"), ("for both", "gus")] {
         world.say(HUB, "fay", &id, text);
         world.add(&id, vec![user(next)]);
