@@ -1,7 +1,7 @@
 //! What a hub's sends lose to its sites.
 //!
 //! Each simulated site has its own people and group, keeps its cursors and stores nothing. The sends are among other users,
-//! so the hub reads its whole feed for each site and finds nothing.
+//! so the hub finds nothing for any site in its feed.
 
 use std::process::Command;
 

@@ -69,7 +69,7 @@ pub(super) fn record(
                 Origin { id: MessageId::of(old, &link.name), written_at_ms: at_ms, is_refused };
             let mut tombstone = old.recalled();
             tombstone.more.get_or_insert_default().extras.origin = Some(Box::new(origin));
-            recall_visibly(tx, &id, old, tombstone)?;
+            recall_visibly(tx, &id, old, &tombstone)?;
         }
         (Kind::Send, None) => {}
         _ => wants::put(tx, &Want::Message(id.clone(), seq))?,
@@ -113,13 +113,13 @@ fn recall_visibly(
     tx: &mut Tx<'_>,
     id: &ConversationId,
     old: &Message,
-    tombstone: Message,
+    tombstone: &Message,
 ) -> Result<(), Fault> {
     recall(tx, id, old, tombstone.clone())?;
     if tx.deletion(&old.sender)?.is_some() {
         return Ok(());
     }
-    metadata::put_value(tx, keys::refused_send(id, old.seq), Some(&tombstone))?;
+    metadata::put_value(tx, keys::refused_send(id, old.seq), Some(tombstone))?;
     if tx.membership(&old.sender, id)?.is_none() {
         let (conversation, author) = (slot(tx.conversation_slot(id)?), tx.user_slot(&old.sender)?);
         tx.write(|to| to.enqueue(author, HotContent::Revision { conversation, seq: old.seq }));
