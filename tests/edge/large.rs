@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::bots::{Hook, ask, wait_for_newest_version};
 use crate::cluster::Cluster;
 use crate::events::wait_for_webhooks;
-use crate::support::{DEADLINE, NEVER, TestNode, bodies, eventually, seqs};
+use crate::support::{DEADLINE, NEVER, TestNode, bodies, eventually, seqs, within};
 
 /// Enough for a stream in any build.
 const MEMBERS: usize = 5_100;
@@ -28,7 +28,8 @@ async fn wait_for_stream_steps(node: &TestNode) {
     node.node.cluster().read_barrier(Instant::now() + DEADLINE).await.unwrap();
     let store = node.node.cluster().store();
     let is_idle = async || store.view(|view| Ok(view.stream_steps().is_empty())).unwrap();
-    eventually("conversions and deletions have ended", is_idle).await;
+    // Each of the many steps waits for a thread of low priority.
+    within(3 * DEADLINE, "conversions and deletions have ended", is_idle).await;
 }
 
 /// Creates a group of Alice and many others, and waits for its conversion to a shared stream.

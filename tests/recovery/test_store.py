@@ -167,8 +167,14 @@ def test_sled_refuses_sends_before_its_disk_is_full_and_returns_the_space(tmp_pa
             time.sleep(0.01)
             body = {"sender": "ann", "body": os.urandom(30_000).hex(), "client_id": uuid4().hex}
             path = f"/v1/conversations/{flood}/messages"
-            status, text = request(node.address, "POST", path, body, node.admin_token)
-            assert status == 201 or (status == 503 and b"is full" in text), text
+
+            def send() -> tuple[int, bytes] | None:
+                # On a busy machine, a send can time out. A client repeats it with the same ID.
+                status, text = request(node.address, "POST", path, body, node.admin_token)
+                return None if status == 504 else (status, text)
+
+            status, text = until("the send is decided", send)
+            assert status in (200, 201) or (status == 503 and b"is full" in text), text
             return status == 503
 
         # Each flood fills the disk, so the next one needs its space.
