@@ -78,7 +78,7 @@ impl Hub {
                     Item::Roster(roster) => call.roster = roster.hash(),
                     Item::Reset { cursor, .. } | Item::Cursor(cursor) => call.cursor = Some(cursor),
                     Item::AccountsAfter(number) | Item::Account(number, _) => {
-                        call.accounts = Some(number)
+                        call.accounts = Some(number);
                     }
                     _ => {}
                 }
