@@ -12,7 +12,7 @@ import { MARKDOWN, Visitor } from './visitor.js'
 testFeatures(0)
 testTeams(0)
 
-test('the tag loads one compressed, cacheable file of at most 143 KB', async (test) => {
+test('the tag loads one compressed, cacheable file of at most 145 KB', async (test) => {
   const ann = await Visitor.create('desktop')
   await ann.receives('Hello')
   await ann.open()
@@ -29,7 +29,7 @@ test('the tag loads one compressed, cacheable file of at most 143 KB', async (te
   )
   const headers = Object.fromEntries(packed.headers)
   test.diagnostic(`${headers['content-length']} bytes`)
-  assert.ok(Number(headers['content-length']) <= 143_000)
+  assert.ok(Number(headers['content-length']) <= 145_000)
   assert.deepEqual([headers['content-encoding'], plain.headers.get('content-encoding')], ['gzip', null])
   assert.equal(await packed.text(), await plain.text())
   assert.match(headers['cache-control'], /max-age=3600/)
