@@ -184,17 +184,21 @@ impl Writer<'_> {
         Ok(())
     }
 
+    /// Whether the user has left the conversation since the site was last settled.
+    fn has_left_unheard(self, tx: &Tx<'_>) -> Result<bool, Fault> {
+        let departure = tx.departure(self.user, self.id)?;
+        Ok(departure.is_some_and(|it| it.number() >= self.site.1.settled.logical))
+    }
+
     /// Checks a right. One who has left keeps a plain member's rights until the site is settled, unless banned.
     fn permit(self, tx: &Tx<'_>, right: Right) -> Result<(Head, Role), Refusal> {
-        let Self { site: (_, site), user, id, .. } = self;
+        let Self { user, id, .. } = self;
         let head = tx.require_conversation(id)?;
         check_not_held(tx, id)?;
         let role = match tx.membership(user, id)? {
             Some(membership) => membership.role,
             None if tx.banned(id)?.contains(user) => return Err(Rejection::banned(user).into()),
-            None if tx.departure(user, id)?.is_none_or(|it| it.number() < site.settled.logical) => {
-                return Err(Rejection::NotAMember.into());
-            }
+            None if !self.has_left_unheard(tx)? => return Err(Rejection::NotAMember.into()),
             None if tx.muted_until_ms(id, user)? > tx.now_ms() => Role::Muted,
             None => Role::Member,
         };
@@ -213,13 +217,16 @@ impl Writer<'_> {
         permit_system_revision(tx, role, old, right)
     }
 
-    /// The message that a request names, unless it is gone. One that is hidden from the user is refused.
+    /// The message that a request names, unless it is gone. One that is hidden from the user is refused,
+    /// except that leaving and joining again hides nothing until the site is settled.
     fn target(self, tx: &Tx<'_>, id: &MessageId) -> Result<Option<Message>, Refusal> {
         let Some(head) = tx.head(self.id)? else { return Ok(None) };
         let Some(copy) = copies::find(tx, (self.id, &SiteId::hub()), id)? else { return Ok(None) };
         let hidden_to = tx.pre_join_hidden_to(self.id, head.terms, self.user)?;
         match visible_message(tx, self.id, &head, copy.seq)? {
-            Some(_) if copy.seq <= hidden_to => Err(no_message().into()),
+            Some(_) if copy.seq <= hidden_to && !self.has_left_unheard(tx)? => {
+                Err(no_message().into())
+            }
             message => Ok(message),
         }
     }

@@ -130,18 +130,25 @@ fn hide_past(world: &mut World, id: &ConversationId) {
 }
 
 #[test]
-fn the_recall_of_a_message_that_is_now_hidden_from_its_author_is_refused() {
-    let (mut world, id) = crew();
-    world.say(SHIP, "ann", &id, "early");
-    world.converge();
-    hide_past(&mut world, &id);
-    world.leave("ann", &id);
-    world.add(&id, vec![user("ann")]);
-    world.revise(SHIP, &user("ann"), (&id, 1), Revision::Recall).unwrap();
-    world.converge();
-    world.assert_everywhere(&id, &["early"]);
-    let [refused] = &world.refused()[..] else { panic!("{:?}", world.refused()) };
-    assert_eq!(refused.action, RefusedAction::Recall);
+fn an_author_who_has_joined_again_may_recall_a_hidden_message_until_the_site_knows() {
+    for knows in [false, true] {
+        let (mut world, id) = crew();
+        world.say(SHIP, "ann", &id, "early");
+        world.converge();
+        let before = world.sites[0].node.log.len();
+        hide_past(&mut world, &id);
+        world.leave("ann", &id);
+        world.add(&id, vec![user("ann")]);
+        if knows {
+            world.settle();
+            world.restore(SHIP, before, true);
+        }
+        world.revise(SHIP, &user("ann"), (&id, 1), Revision::Recall).unwrap();
+        world.converge();
+        world.assert_everywhere(&id, if knows { &["early"] } else { &[] });
+        let refused = Vec::from_iter(world.refused().iter().map(|it| it.action));
+        assert_eq!(refused, Vec::from_iter(knows.then_some(RefusedAction::Recall)));
+    }
 }
 
 #[test]
