@@ -157,7 +157,7 @@ pub(super) struct NewCopy<'a> {
 /// Appends a copy to a conversation that exists. Returns whether it has kept its quote and thread.
 pub(super) fn append(
     tx: &mut Tx<'_>,
-    at @ (id, _): (&ConversationId, &SiteId),
+    at @ (id, place): (&ConversationId, &SiteId),
     NewCopy { sender, origin, content, at_ms, hidden_to }: NewCopy<'_>,
 ) -> Result<bool, Fault> {
     let is_recalled = content.is_none();
@@ -167,7 +167,9 @@ pub(super) fn append(
         Some(id) => Ok::<_, Fault>(find(tx, at, id)?.filter(|it| it.seq > hidden_to)),
         None => Ok(None),
     };
-    let (quoted, root) = (named(&reply_to)?, named(&thread)?.filter(|it| it.thread().is_none()));
+    // The hub decides what can start a thread. A site may not yet know that the root has lost a thread of its own.
+    let is_root = |it: &Message| *place != SiteId::hub() || it.thread().is_none();
+    let (quoted, root) = (named(&reply_to)?, named(&thread)?.filter(is_root));
     let is_whole = (quoted.is_some(), root.is_some()) == (reply_to.is_some(), thread.is_some());
     let (index_key, now_ms) = (keys::copy(id, &origin.id), tx.now_ms());
     let Text { body, mentions, mention_all, data, is_edited } = text;

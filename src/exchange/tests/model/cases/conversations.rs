@@ -4,7 +4,7 @@ use roost_exchange::hub::{HISTORY_MESSAGES, estimate};
 use roost_storage::command::{Actor, Command};
 use roost_storage::conversations::{ConversationUpdate, Terms};
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
-use roost_storage::messages::{Extras, Revision, Target};
+use roost_storage::messages::{Extras, Message, Revision, Target};
 use roost_storage::model::ConversationId;
 use roost_storage::sites::{RefusedAction, SiteChange};
 use roost_storage::users::AccessChange;
@@ -74,6 +74,29 @@ fn a_reply_to_a_missing_message_loses_its_quote_and_thread() {
     for place in [HUB, SHIP, MINE] {
         let extras = world.read(place, None, &id).remove(0).more.unwrap_or_default().extras;
         assert_eq!((extras.reply_to, extras.thread), (None, None));
+    }
+}
+
+#[test]
+fn a_reply_that_has_lost_its_thread_can_start_one_before_its_site_knows() {
+    for calls in 0..6 {
+        let (mut world, id) = crew();
+        let reply = |world: &mut World, place, name, root| {
+            let extras = Extras { thread: Some(root), ..Extras::default() };
+            let target = Target::Conversation(id.clone());
+            world.post(place, &user(name), target, "reply".into(), extras, None).unwrap();
+        };
+        let refused = world.say(SHIP, "ann", &id, "spam");
+        reply(&mut world, SHIP, "bob", refused);
+        (0..calls).for_each(|_| world.exchange(0, false));
+        let before = world.sites[0].node.log.len();
+        world.converge();
+        reply(&mut world, HUB, "fay", 1);
+        world.restore(SHIP, before, false);
+        world.converge();
+        let messages = world.read(SHIP, None, &id);
+        let threads = Vec::from_iter(messages.iter().map(Message::thread));
+        assert_eq!(threads, [None, Some(messages[0].seq)], "after {calls} calls");
     }
 }
 
