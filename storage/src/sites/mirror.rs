@@ -91,9 +91,12 @@ pub(super) fn check_writable(tx: &Tx<'_>, id: &ConversationId) -> Result<(), Ref
     if is_arriving || is_dropping(tx, id)? { Err(Rejection::needs_hub().into()) } else { Ok(()) }
 }
 
-/// Records a conversation that a site's own write may have created.
+/// Records a conversation that a site's own write may have created, and in which the site's order may now differ.
 pub(super) fn hold_own(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
-    if holding(tx, id)?.is_none() { put(tx, id, Holding::default()) } else { Ok(()) }
+    match holding(tx, id)? {
+        Some(held) if !held.is_new => Ok(()),
+        held => put(tx, id, Holding { is_new: false, ..held.unwrap_or_default() }),
+    }
 }
 
 pub(super) fn end_fill(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
@@ -101,6 +104,10 @@ pub(super) fn end_fill(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault
 }
 
 pub(super) fn orphan(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
+    // Its members were deleted before it went up, so nobody here may read it.
+    if !id.is_derived() && live(tx, id)?.is_some() && tx.member_set(id)?.len() == 0 {
+        return begin_drop(tx, id);
+    }
     // The next message starts a pair's conversation again.
     change(tx, id, |it| *it = Holding { is_orphan: !id.is_derived(), ..Holding::default() })
 }

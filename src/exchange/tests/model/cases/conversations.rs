@@ -175,6 +175,45 @@ fn an_author_who_has_joined_again_may_recall_a_hidden_message_until_the_site_kno
 }
 
 #[test]
+fn a_write_during_the_first_fill_does_not_uncover_the_past() {
+    let mut written = 0;
+    for missing in 0..12 {
+        let (mut world, other) = crew();
+        let id = world.group(HUB, "fay", &["gus"]);
+        hide_past(&mut world, &id);
+        world.say(HUB, "fay", &id, "past");
+        world.add(&id, vec![user("ann")]);
+        world.say(HUB, "fay", &id, "welcome");
+        world.converge();
+        let entries = world.sites[0].node.log.len() - missing;
+        // The site loses this write, so it has to join and fill again.
+        world.say(SHIP, "ann", &other, "lost");
+        world.converge();
+        world.restore(SHIP, entries, false);
+        written += u32::from(world.try_say(SHIP, "ann", &id, "local").is_ok());
+        world.say(HUB, "fay", &id, "secret");
+        world.add(&id, vec![user("bob")]);
+        world.converge();
+        let read = texts(&world.read(SHIP, Some("bob"), &id));
+        assert!(!read.contains(&"secret".to_owned()), "without {missing} entries");
+    }
+    assert!((1..12).contains(&written), "the cuts miss the fill");
+}
+
+#[test]
+fn a_site_drops_its_group_whose_members_were_deleted_before_it_went_up() {
+    let (mut world, _) = crew();
+    let id = world.group(SHIP, "ann", &[]);
+    world.say(SHIP, "ann", &id, "alone");
+    world.access("ann", AccessChange::Delete { keeps_messages: true }).unwrap();
+    world.sites[0].known = Default::default();
+    world.exchange(0, false);
+    while world.node(SHIP).work() {}
+    world.converge();
+    assert!(world.texts(SHIP, &id).is_empty());
+}
+
+#[test]
 fn a_hidden_past_stays_at_the_hub_and_is_hidden_from_later_members_at_the_site() {
     let mut world = World::new(0);
     let id = world.group(HUB, "fay", &[]);
