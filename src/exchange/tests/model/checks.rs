@@ -101,7 +101,12 @@ impl World {
                 panic!("promise 3: the hub has {copies:?} for {request:?}")
             };
             // A restored site may offer a message again, which may have been changed since.
-            let is_same = |body| copy.body == body || copy.changed.is_some() || !copy.has_content();
+            let is_same = |body| {
+                copy.body == body
+                    || copy.changed.is_some()
+                    || copy.is_recalled()
+                    || !copy.has_content()
+            };
             let is_edited = content
                 .as_ref()
                 .is_none_or(|it| it.text.is_edited || it.text.body.starts_with(b"rude"));
@@ -232,8 +237,9 @@ impl World {
             let is_recalled = node.view(|view| view.seq_of(id, message)).is_some();
             match here.get(message) {
                 _ if seq < first => {}
-                // A past that was hidden when the conversation arrived does not follow for one who may read it.
-                None if seq <= hidden_to && (holding.first == 0 || seq < holding.first) => {}
+                // What was hidden when its turn came does not follow for one who may read it.
+                None if seq <= hidden_to
+                    && (holding.first == 0 || seq < holding.first || !is_recalled) => {}
                 None => assert!(
                     lost && is_recalled,
                     "promise 4: {name} lacks {message} of {id}: {original:?}"

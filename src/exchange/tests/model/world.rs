@@ -146,10 +146,10 @@ impl World {
             eprintln!("restore {place:?} to {entries} entries");
         }
         *node = Node::of(node.log[..entries].to_vec(), node.now_ms);
+        node.must(Command::BeginEpoch { id: epoch });
         if !is_clone {
             node.must(Command::Restored(skip));
         }
-        node.must(Command::BeginEpoch { id: epoch });
         for (index, site) in self.sites.iter_mut().enumerate() {
             if place.is_none_or(|place| place == index) {
                 site.refused.clear();
