@@ -234,14 +234,14 @@ impl World {
         let hidden_to = self.sites[site].hidden_to.get(id).copied().unwrap_or(0);
         for (message, original) in &there {
             let seq = self.hub.view(|view| view.seq_of(id, message)).unwrap();
-            let is_recalled = node.view(|view| view.seq_of(id, message)).is_some();
+            let has_arrived = node.view(|view| view.seq_of(id, message)).is_some();
             match here.get(message) {
                 _ if seq < first => {}
                 // What was hidden when its turn came does not follow for one who may read it.
                 None if seq <= hidden_to
-                    && (holding.first == 0 || seq < holding.first || !is_recalled) => {}
+                    && (holding.first == 0 || seq < holding.first || !has_arrived) => {}
                 None => assert!(
-                    lost && is_recalled,
+                    lost && has_arrived,
                     "promise 4: {name} lacks {message} of {id}: {original:?}"
                 ),
                 Some(copy)
