@@ -275,6 +275,8 @@ pub enum Item {
     Contact(Option<Trouble>),
     /// From the hub again: the changes of accounts continue after this one, for a new site or from a restored hub.
     AccountsAfter(u64),
+    /// The site's copies from the first to the second message may be wrong, but none of its people may read them now.
+    Withheld(ConversationId, (u64, u64)),
 }
 
 impl Item {
@@ -288,6 +290,7 @@ impl Item {
             | Self::Begin(id, _)
             | Self::Header(id, _)
             | Self::Skip(id, _)
+            | Self::Withheld(id, _)
             | Self::Offer(id, _)
             | Self::Drop { conversation: id, .. }
             | Self::Unknown(id)

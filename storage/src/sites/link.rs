@@ -142,6 +142,7 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
         Item::Begin(id, header) => mirror::begin(tx, (&id, &place), *header)?,
         Item::Header(id, header) => mirror::describe(tx, (&id, &place), *header)?,
         Item::Skip(id, to) => link.skipped += mirror::skip(tx, &id, to)?,
+        Item::Withheld(id, range) => mirror::withhold(tx, &id, range)?,
         Item::Offer(id, to) => wants::fill(tx, &id, to, Some(u64::MAX))?,
         Item::Drop { conversation, is_deleted } => {
             mirror::begin_drop(tx, &conversation)?;

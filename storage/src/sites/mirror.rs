@@ -48,9 +48,19 @@ pub struct Holding {
     /// The last message that came down or was skipped.
     pub last: u64,
     /// Whether its first fill is under way, in which the site's order is the hub's.
-    is_new: bool,
+    pub is_new: bool,
     /// Whether a restored hub has lost it. It is then read-only.
     pub is_orphan: bool,
+    /// The first and last message whose copies may differ from the hub's, which could not send them. Each repair has these whole.
+    pub withheld: Option<(u64, u64)>,
+}
+
+impl Holding {
+    /// Where a repair begins, if the site has any message.
+    pub(super) fn oldest(self) -> Option<u64> {
+        let first = (self.first > 0).then_some(self.first);
+        first.into_iter().chain(self.withheld.map(|(from, _)| from)).min()
+    }
 }
 
 pub(super) fn holding(store: &impl Lookup, id: &ConversationId) -> Result<Option<Holding>, Fault> {
@@ -104,7 +114,7 @@ pub(super) fn end_fill(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault
 }
 
 pub(super) fn orphan(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
-    // Its members were deleted before it went up, so nobody here may read it.
+    // Its members were deleted before it went up, or have not arrived, so nobody here will ever read it.
     if !id.is_derived() && live(tx, id)?.is_some() && tx.member_set(id)?.len() == 0 {
         return begin_drop(tx, id);
     }
@@ -113,7 +123,18 @@ pub(super) fn orphan(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> 
 }
 
 pub(super) fn forget_sequences(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
-    change(tx, id, |it| *it = Holding { is_orphan: it.is_orphan, ..Holding::default() })
+    change(tx, id, |it| *it = Holding { first: 0, last: 0, is_new: false, ..*it })
+}
+
+pub(super) fn withhold(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    (from, to): (u64, u64),
+) -> Result<(), Fault> {
+    change(tx, id, |it| {
+        let (old_from, old_to) = it.withheld.unwrap_or((from, to));
+        it.withheld = Some((from.min(old_from), to.max(old_to)));
+    })
 }
 
 /// Returns how many messages it leaves out between those that the site has.
@@ -197,10 +218,12 @@ pub(super) fn message(
     let known = copies::find(tx, at, &message_id)?;
     let mut is_stored = known.is_some();
     if let MessageState::Written { sender, written_at_ms, content } = state {
-        // The hub has refused the recall. A tombstone stays one, so the message returns as the newest.
+        // The hub has refused the recall. A tombstone stays one, so the message returns as the newest,
+        // unless that would show it to a member who may not read it.
         let returns = arrival == Arrival::Asked
             && content.is_some()
-            && known.as_ref().is_some_and(Message::is_recalled);
+            && known.as_ref().is_some_and(Message::is_recalled)
+            && !members::is_hidden_from_any(tx, id, seq)?;
         match known {
             Some(old) if returns && outbox::is_unconfirmed(tx, id, old.seq)? => {
                 wants::put(tx, &Want::Message(id.clone(), old.seq))?;
@@ -389,7 +412,8 @@ mod tests {
 
     #[test]
     fn a_holding_keeps_its_bytes() {
-        let holding = Holding { first: 2, last: 3, is_new: true, is_orphan: false };
-        assert_eq!(encode(&holding), [1, 2, 3, 1, 0]);
+        let holding =
+            Holding { first: 2, last: 3, is_new: true, is_orphan: false, withheld: Some((4, 5)) };
+        assert_eq!(encode(&holding), [1, 2, 3, 1, 0, 1, 4, 5]);
     }
 }

@@ -87,8 +87,8 @@ pub(super) fn fill(
     mut to: Option<u64>,
     repairs_from: Option<u64>,
 ) -> Result<(), Fault> {
-    let first = mirror::holding(tx, id)?.map_or(0, |it| it.first);
-    let mut repairs_from = repairs_from.filter(|_| first > 0).map(|from| from.min(first));
+    let oldest = mirror::holding(tx, id)?.and_then(Holding::oldest);
+    let mut repairs_from = repairs_from.zip(oldest).map(|(from, oldest)| from.min(oldest));
     match of(tx, id)? {
         Some(Want::Fill(_, old)) => {
             to = to.zip(old.to).map(|(new, old)| new.max(old));

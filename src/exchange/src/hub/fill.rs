@@ -86,6 +86,9 @@ fn message(
 ) -> Result<(), Fault> {
     let Some(of) = page.open(conversation)? else { return Ok(()) };
     let Some(seq) = page.view.seq_of(conversation, id)? else { return Ok(()) };
+    if seq <= of.hidden_to {
+        page.push(Item::Withheld(conversation.clone(), (seq, seq)));
+    }
     for message in page.messages(&of, seq, seq)? {
         page.push_message(&of, &message, Arrival::Asked)?;
         page.push_reactions(&of, &message)?;
@@ -122,6 +125,11 @@ fn conversation(
                     held.last + 1
                 };
                 let first = next.min(fill.repairs_from.unwrap_or(next)).max(visible);
+                // The site may have some of those from before a restore, or have written them.
+                let unseen = fill.repairs_from.unwrap_or(held.last + 1);
+                if holding.is_some_and(|it| it.first == 0 && !it.is_new) && unseen <= of.hidden_to {
+                    page.push(Item::Withheld(id.clone(), (unseen, of.hidden_to)));
+                }
                 page.push(Item::Skip(id.clone(), first - 1));
                 // An interrupted answer may have ended between the site's last message and its reactions.
                 let from = if held.first == 0 { first } else { first.min(held.last).max(visible) };
@@ -140,7 +148,7 @@ fn conversation(
                 if next < visible {
                     page.push(Item::Skip(id.clone(), visible - 1));
                 }
-                Stage::Messages(messages(page, &of, (next.max(visible), to), held.last)?)
+                Stage::Messages(messages(page, &of, (next.max(visible), to), held)?)
             }
             Stage::Members(after) => match page.push_members(&of, after)? {
                 Some(last) => Stage::Members(Some(last)),
@@ -170,23 +178,24 @@ pub(super) fn history(
     view.first_sent_after(id, (from, to), now_ms.saturating_sub(HISTORY_MS))
 }
 
-/// Adds some messages of a range, and returns the next one. Of those up to `known_to`, it adds only the changed ones.
+/// Adds some messages of a range, and returns the next one. Of those that the site has had, it adds only the ones that may differ.
 fn messages(
     page: &mut Page<'_>,
     of: &Readable,
     (from, to): (u64, u64),
-    known_to: u64,
+    held: Holding,
 ) -> Result<u64, Fault> {
     let end = to.min(from.saturating_add(STEP as u64 - 1));
     page.charge(STEP);
     for message in page.messages(of, from, end)? {
-        if message.seq > known_to {
+        let is_doubted = held.withheld.is_some_and(|(from, to)| (from..=to).contains(&message.seq));
+        if message.seq > held.last {
             page.name(&message.sender);
             page.push_message(of, &message, Arrival::InOrder)?;
-        } else if message.changed.is_some() || !message.is_shown(page.now_ms) {
+        } else if is_doubted || message.changed.is_some() || !message.is_shown(page.now_ms) {
             page.push_message(of, &message, Arrival::Changed)?;
         }
-        if message.more.as_ref().is_some_and(|more| !more.reactions.is_empty()) {
+        if is_doubted || message.more.as_ref().is_some_and(|more| !more.reactions.is_empty()) {
             page.push_reactions(of, &message)?;
         }
         if page.is_full() {

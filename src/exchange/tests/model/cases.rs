@@ -5,6 +5,7 @@
 
 mod authors;
 mod conversations;
+mod hidden;
 mod retention;
 mod repairs;
 mod limits;

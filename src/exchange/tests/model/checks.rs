@@ -7,7 +7,7 @@ use roost_exchange::{Answer, Call};
 use roost_storage::messages::{HistoryRange, Message};
 use roost_storage::model::{ConversationId, SiteId, UserId};
 use roost_storage::reactions::Reacting;
-use roost_storage::sites::{Action, Item, MessageId, Outcome, Request};
+use roost_storage::sites::{Action, Item, MessageId, Outcome, RefusedAction, Request};
 
 use crate::link::Shared;
 use crate::node::Node;
@@ -232,6 +232,11 @@ impl World {
             .min()
             .unwrap();
         let hidden_to = self.sites[site].hidden_to.get(id).copied().unwrap_or(0);
+        let refused = node.view(|view| view.refused_writes(0));
+        let may_stay_recalled = record.terms.hides_past == Some(true)
+            && refused
+                .iter()
+                .any(|(_, it)| it.conversation == *id && it.action == RefusedAction::Recall);
         for (message, original) in &there {
             let seq = self.hub.view(|view| view.seq_of(id, message)).unwrap();
             let has_arrived = node.view(|view| view.seq_of(id, message)).is_some();
@@ -240,6 +245,7 @@ impl World {
                 // What was hidden when its turn came does not follow for one who may read it.
                 None if seq <= hidden_to
                     && (holding.first == 0 || seq < holding.first || !has_arrived) => {}
+                None if has_arrived && may_stay_recalled => {}
                 None => assert!(
                     lost && has_arrived,
                     "promise 4: {name} lacks {message} of {id}: {original:?}"

@@ -102,8 +102,8 @@ fn header() -> Box<Header> {
 
 fn call() -> Call {
     let action = Action::Nothing;
-    let mut holding = Holding::default();
-    (holding.first, holding.last, holding.is_orphan) = (2, 3, true);
+    let holding =
+        Holding { first: 2, last: 3, is_new: false, is_orphan: true, withheld: Some((1, 2)) };
     Call {
         mode: Mode::Wait,
         after: POSITION,
@@ -190,6 +190,7 @@ fn items(vectors: &mut Vectors) {
         Purge(group()),
         Contact(Some(Trouble::Paused)),
         AccountsAfter(300),
+        Withheld(group(), (2, 300)),
     }
 }
 

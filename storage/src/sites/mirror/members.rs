@@ -28,6 +28,28 @@ pub(crate) fn forget_stay(
     }
 }
 
+/// The hub's newest message when a member joined.
+fn hub_stay(tx: &Tx<'_>, id: &ConversationId, user: &UserId) -> Result<u64, Fault> {
+    tx.decoded_or_default("a member's stay at the hub", &keys::hub_stay(id, user))
+}
+
+/// Whether the conversation hides the hub's message with this sequence from a member.
+pub(super) fn is_hidden_from_any(
+    tx: &Tx<'_>,
+    id: &ConversationId,
+    seq: u64,
+) -> Result<bool, Fault> {
+    if tx.head(id)?.is_none_or(|head| head.terms.hides_past != Some(true)) {
+        return Ok(false);
+    }
+    for (user, _) in tx.members_after(id, None, usize::MAX)? {
+        if hub_stay(tx, id, &user)? >= seq {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 pub(in crate::sites) fn set_one(
     tx: &mut Tx<'_>,
     id: &ConversationId,
@@ -80,8 +102,7 @@ fn set(
             continue;
         }
         let is_member = tx.membership(&user, id)?.is_some();
-        let stay: u64 =
-            tx.decoded_or_default("a member's stay at the hub", &keys::hub_stay(id, &user))?;
+        let stay = hub_stay(tx, id, &user)?;
         // Nobody leaves a direct conversation and returns.
         let stays = is_member && (stay == state.after || id.is_direct());
         if is_member && !stays {

@@ -1,12 +1,9 @@
 //! Conversations that start at several places, and what comes with one when it arrives.
 
 use roost_exchange::hub::{HISTORY_MESSAGES, estimate};
-use roost_storage::command::{Actor, Command};
-use roost_storage::conversations::{ConversationUpdate, Terms};
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
-use roost_storage::messages::{Extras, Message, Revision, Target};
-use roost_storage::model::ConversationId;
-use roost_storage::sites::{RefusedAction, SiteChange};
+use roost_storage::messages::{Extras, Message, Target};
+use roost_storage::sites::SiteChange;
 use roost_storage::users::AccessChange;
 
 use super::{HUB, MINE, SHIP, crew, sent, texts};
@@ -141,65 +138,6 @@ fn a_conversation_arrives_with_30_days_and_their_times() {
     assert_eq!(world.read(SHIP, None, &id)[0].at_ms, world.read(HUB, None, &id)[1].at_ms);
 }
 
-fn hide_past(world: &mut World, id: &ConversationId) {
-    let terms = Terms { hides_past: Some(true), ..Terms::default() };
-    world.hub.must(Command::Govern {
-        actor: Actor::Admin,
-        conversation: id.clone(),
-        version: None,
-        update: Box::new(ConversationUpdate { terms, ..ConversationUpdate::default() }),
-        governance: Box::default(),
-    });
-}
-
-#[test]
-fn an_author_who_has_joined_again_may_recall_a_hidden_message_until_the_site_knows() {
-    for knows in [false, true] {
-        let (mut world, id) = crew();
-        world.say(SHIP, "ann", &id, "early");
-        world.converge();
-        let before = world.sites[0].node.log.len();
-        hide_past(&mut world, &id);
-        world.leave("ann", &id);
-        world.add(&id, vec![user("ann")]);
-        if knows {
-            world.settle();
-            world.restore(SHIP, before, true);
-        }
-        world.revise(SHIP, &user("ann"), (&id, 1), Revision::Recall).unwrap();
-        world.converge();
-        world.assert_everywhere(&id, if knows { &["early"] } else { &[] });
-        let refused = Vec::from_iter(world.refused().iter().map(|it| it.action));
-        assert_eq!(refused, Vec::from_iter(knows.then_some(RefusedAction::Recall)));
-    }
-}
-
-#[test]
-fn a_write_during_the_first_fill_does_not_uncover_the_past() {
-    let mut written = 0;
-    for missing in 0..12 {
-        let (mut world, other) = crew();
-        let id = world.group(HUB, "fay", &["gus"]);
-        hide_past(&mut world, &id);
-        world.say(HUB, "fay", &id, "past");
-        world.add(&id, vec![user("ann")]);
-        world.say(HUB, "fay", &id, "welcome");
-        world.converge();
-        let entries = world.sites[0].node.log.len() - missing;
-        // The site loses this write, so it has to join and fill again.
-        world.say(SHIP, "ann", &other, "lost");
-        world.converge();
-        world.restore(SHIP, entries, false);
-        written += u32::from(world.try_say(SHIP, "ann", &id, "local").is_ok());
-        world.say(HUB, "fay", &id, "secret");
-        world.add(&id, vec![user("bob")]);
-        world.converge();
-        let read = texts(&world.read(SHIP, Some("bob"), &id));
-        assert!(!read.contains(&"secret".to_owned()), "without {missing} entries");
-    }
-    assert!((1..12).contains(&written), "the cuts miss the fill");
-}
-
 #[test]
 fn a_site_drops_its_group_whose_members_were_deleted_before_it_went_up() {
     let (mut world, _) = crew();
@@ -211,21 +149,6 @@ fn a_site_drops_its_group_whose_members_were_deleted_before_it_went_up() {
     while world.node(SHIP).work() {}
     world.converge();
     assert!(world.texts(SHIP, &id).is_empty());
-}
-
-#[test]
-fn a_hidden_past_stays_at_the_hub_and_is_hidden_from_later_members_at_the_site() {
-    let mut world = World::new(0);
-    let id = world.group(HUB, "fay", &[]);
-    hide_past(&mut world, &id);
-    for (text, next) in [("secret", "ann"), ("for Ann", "bob"), ("for both", "gus")] {
-        world.say(HUB, "fay", &id, text);
-        world.add(&id, vec![user(next)]);
-    }
-    world.converge();
-    assert_eq!(world.texts(SHIP, &id), ["for Ann", "for both"]);
-    assert_eq!(texts(&world.read(SHIP, Some("ann"), &id)), ["for Ann", "for both"]);
-    assert_eq!(texts(&world.read(SHIP, Some("bob"), &id)), ["for both"]);
 }
 
 #[test]
