@@ -384,6 +384,9 @@ async fn long_lists_are_compressed_on_request_but_no_response_with_a_secret() {
     assert_eq!(users(&plain).as_array().unwrap().len(), 300);
     assert_eq!(users(text.as_bytes()), users(&plain));
     assert!(fetch(get("/metrics"), "gzip").await.0);
+    let compressed = fetch(get("/openapi.json"), "gzip").await.1;
+    let text = std::io::read_to_string(flate2::read::GzDecoder::new(&compressed[..])).unwrap();
+    assert!(text == fetch(get("/openapi.json"), "identity").await.1);
     assert!(!fetch(get("/v1/users?limit=1"), "gzip").await.0);
 
     let people: Vec<_> = (0..200).map(|it| json!({ "user": format!("new{it}") })).collect();

@@ -10,19 +10,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use reqwest::header::{HeaderMap, HeaderValue, IF_MATCH};
+use reqwest::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderMap, HeaderValue, IF_MATCH};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use roost_config::host_of;
 use roost_config::quote::remote_error;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::access::Access;
 use super::connect::{CALL_TIMEOUT, DOWN_FOR};
-use super::limits::{append_response, read_response};
+use super::limits::{append_response, inflate_response, read_response};
 
-/// Timeout of one attempt.
+/// How long a node may be silent in one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a health probe, which a node answers within a second.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -367,27 +368,36 @@ impl Api {
                 Some(json) => request.header("content-type", "application/json").body(json.clone()),
                 None => request,
             };
-            request.headers(self.headers.clone())
+            request.header(ACCEPT_ENCODING, "gzip").headers(self.headers.clone())
         };
+        // On a slow link a long response takes longer than the timeout, so only silence ends it.
+        let until = || deadline.min(Instant::now() + self.timeout);
         let exchange = async {
-            let response = self.send(address, request).await?;
-            let headers = response.headers().clone();
-            anyhow::Ok((response.status(), headers, read_response(response).await?))
+            let mut response = timeout_at(until(), self.send(address, request)).await??;
+            let (headers, mut body) = (response.headers().clone(), Vec::new());
+            while let Some(part) = timeout_at(until(), response.chunk()).await?? {
+                append_response(&mut body, &part)?;
+            }
+            if headers.get(CONTENT_ENCODING).is_some_and(|it| it == "gzip") {
+                body = inflate_response(&body)?;
+            }
+            anyhow::Ok((response.status(), headers, Bytes::from(body)))
         };
-        let until = deadline.min(Instant::now() + self.timeout);
-        let retry = match timeout_at(until, exchange).await {
-            Ok(Ok((status, headers, body))) if status.is_success() => {
+        let retry = match exchange.await {
+            Ok((status, headers, body)) if status.is_success() => {
                 return Ok(Attempt::Success(body, headers));
             }
-            Ok(Ok((StatusCode::PRECONDITION_FAILED, ..))) => return Err(ApiError::Changed),
-            Ok(Ok((status, _, body))) => classify_error(address, status, &body)?,
-            Ok(Err(error)) => {
+            Ok((StatusCode::PRECONDITION_FAILED, ..)) => return Err(ApiError::Changed),
+            Ok((status, _, body)) => classify_error(address, status, &body)?,
+            Err(error) if error.is::<Elapsed>() => {
+                Retry { reason: format!("{address}: no answer in time"), ..Retry::default() }
+            }
+            Err(error) => {
                 let error: reqwest::Error =
                     error.downcast().map_err(|why| unexpected(address, &why))?;
                 let reason = format!("{address}: {}", root_cause(&error));
                 Retry { reason, after: None, down: error.is_connect() }
             }
-            Err(_) => Retry { reason: format!("{address}: no answer in time"), ..Retry::default() },
         };
         Ok(Attempt::Retry(retry))
     }
@@ -446,10 +456,37 @@ fn check_path(path: &str) -> Result<(), ApiError> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+    use std::net::TcpListener;
+
+    use flate2::Compression;
+    use flate2::read::GzEncoder;
+
     use super::*;
 
     fn classify(status: u16, body: &str) -> Result<Retry, ApiError> {
         classify_error("a:1", StatusCode::from_u16(status).unwrap(), body.as_bytes())
+    }
+
+    #[tokio::test]
+    async fn a_compressed_response_may_take_longer_than_the_timeout_while_it_arrives() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let node = std::thread::spawn(move || {
+            let mut socket = listener.accept().unwrap().0;
+            let head = BufReader::new(&socket).lines().map(Result::unwrap);
+            let head: Vec<_> = head.take_while(|line| !line.is_empty()).collect();
+            assert!(head.contains(&"accept-encoding: gzip".to_owned()), "{head:?}");
+            socket.write_all(b"HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\n\r\n").unwrap();
+            for byte in BufReader::new(GzEncoder::new(&b"[1,2]"[..], Compression::fast())).bytes() {
+                std::thread::sleep(Duration::from_millis(150));
+                socket.write_all(&[byte.unwrap()]).unwrap();
+            }
+        });
+        let access = Access::default();
+        let api = Api::of_node(&address, &access).unwrap().waiting(Duration::from_secs(3));
+        assert_eq!(api.fetch::<Vec<u8>>(Method::GET, "/").await.unwrap(), [1, 2]);
+        node.join().unwrap();
     }
 
     #[test]

@@ -1,7 +1,10 @@
 //! Limits on what commands read from nodes and from traces.
 
-use anyhow::bail;
+use std::io::Read as _;
+
+use anyhow::ensure;
 use bytes::Bytes;
+use flate2::read::GzDecoder;
 use reqwest::Response;
 use roost_storage::messages::MAX_BODY_BYTES;
 
@@ -16,11 +19,26 @@ pub const MAX_IMPORT_LINE_BYTES: usize = 16 * 1024 * 1024;
 /// Longest file in a Slack export, in uncompressed bytes. One at a time is held in memory.
 pub const MAX_SLACK_FILE_BYTES: usize = 128 * 1024 * 1024;
 
+fn check_response(bytes: usize) -> anyhow::Result<()> {
+    ensure!(
+        bytes <= MAX_RESPONSE_BYTES,
+        "the response is longer than the limit of {MAX_RESPONSE_BYTES} bytes"
+    );
+    Ok(())
+}
+
+/// Decompresses a response's body, within the limit.
+pub(crate) fn inflate_response(gzipped: &[u8]) -> anyhow::Result<Vec<u8>> {
+    let mut body = Vec::new();
+    check_response(
+        GzDecoder::new(gzipped).take(MAX_RESPONSE_BYTES as u64 + 1).read_to_end(&mut body)?,
+    )?;
+    Ok(body)
+}
+
 /// Appends a chunk to a response body, enforcing the size limit.
 pub fn append_response(body: &mut Vec<u8>, data: &[u8]) -> anyhow::Result<()> {
-    if body.len() + data.len() > MAX_RESPONSE_BYTES {
-        bail!("the response is longer than the limit of {MAX_RESPONSE_BYTES} bytes");
-    }
+    check_response(body.len() + data.len())?;
     body.extend_from_slice(data);
     Ok(())
 }

@@ -16,8 +16,13 @@ use roost_client::protocol::ErrorCode;
 use roost_storage::model::ConversationId;
 
 use super::api::{Api, ApiError};
+use super::exit::{Cause, Failure};
 use super::output::{name, note, text};
+use super::progress::Progress;
 use super::target::Target;
+
+/// The unknown users whom a refusal names.
+const MAX_NAMED: usize = 10;
 
 /// Near matches of a conversation, by name and again by key.
 const MAX_SIMILAR: usize = 5;
@@ -95,6 +100,8 @@ pub(crate) async fn look_up_all(
     wants_similar: bool,
 ) -> anyhow::Result<Vec<Named>> {
     let (ids, mut all) = (Vec::from_iter(ids.into_iter().map(str::to_owned)), Vec::new());
+    let progress =
+        (ids.len() > MAX_LOOKUPS).then(|| Progress::new("looking up users", ids.len() as u64));
     for ids in ids.chunks(MAX_LOOKUPS) {
         let request = UserLookup { users: ids.to_vec(), exact: !wants_similar, local: false };
         let statuses =
@@ -109,8 +116,25 @@ pub(crate) async fn look_up_all(
                 }
             };
         all.extend(statuses.into_iter().map(Named));
+        progress.iter().for_each(|it| it.add(ids.len() as u64));
     }
+    progress.iter().for_each(Progress::finish);
     Ok(all)
+}
+
+/// Fails unless all users who are to be added exist, and then names the first that do not. `advice` ends the error.
+pub(crate) async fn require_known(api: &Api, users: &[&str], advice: &str) -> anyhow::Result<()> {
+    let named = look_up_all(api, users.iter().copied(), false).await?;
+    let unknown: Vec<_> = users.iter().zip(named).filter(|(_, it)| it.is_unknown()).collect();
+    if unknown.is_empty() {
+        return Ok(());
+    }
+    for (user, _) in unknown.iter().take(MAX_NAMED) {
+        Named::checked(api, user).await?;
+    }
+    let (count, all) = (unknown.len(), users.len());
+    let message = format!("nobody was added, since {count} of {all} users are unknown; {advice}");
+    Err(Failure::new(Cause::Refused, message).into())
 }
 
 /// If a command has failed since its conversation is unknown, says which ones may be meant.

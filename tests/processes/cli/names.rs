@@ -86,3 +86,19 @@ fn commands_on_thousands_of_users_work_in_pages_and_count_those_who_were_not_mem
     node.lines(&["export"]);
     assert!(requests() - before < 150);
 }
+
+#[test]
+fn a_large_groups_members_are_all_listed() {
+    let node = Node::start();
+    let group = node.lines(&["group", "create", "--as", "ann"]).pop().unwrap();
+    let users: Vec<_> = (0..5_600).map(|number| format!("u{number:04}")).collect();
+    let users: Vec<_> = users.iter().map(String::as_str).collect();
+    node.lines(&[&["group", "add", "--new", &group], &users[..]].concat());
+
+    let rows = node.lines(&["group", "members", &group]);
+    assert!(rows[2..].iter().map(|row| &row[..5]).eq(users));
+    let line = node.lines(&["group", "members", &group, "--json"]).pop().unwrap();
+    let found: serde_json::Value = serde_json::from_str(&line).unwrap();
+    assert_eq!(found["members"][5_600]["user"], "u5599");
+    assert_eq!(found["more"], false);
+}

@@ -1,14 +1,16 @@
 //! Routes for liveness, readiness, metrics and the OpenAPI description.
 
+use std::io;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use axum::extract::State;
-use axum::http::header::{ACCEPT, CONTENT_TYPE, HOST, ORIGIN};
+use axum::http::header::{ACCEPT, CONTENT_ENCODING, CONTENT_TYPE, HOST, ORIGIN, VARY};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Extension, Json, Router};
+use flate2::Compression;
 use roost_api::health::{
     LIVENESS_PATH, Liveness, METRICS_PATH, OPENAPI_PATH, READINESS_PATH, Readiness,
 };
@@ -17,6 +19,7 @@ use roost_service::metrics::as_prometheus_text;
 use utoipa::openapi::ObjectBuilder;
 
 use super::client_address::ClientAddress;
+use super::compression::{accepts_gzip, gzip};
 use super::route::{Route, get, group};
 use super::{ApiError, Public, guard, no_such_route};
 use crate::Context;
@@ -114,8 +117,15 @@ async fn metrics(State(context): State<Arc<Context>>, headers: HeaderMap) -> Res
     ([(CONTENT_TYPE, format)], as_prometheus_text(&text)).into_response()
 }
 
-async fn openapi() -> Public {
-    Public::whole(([(CONTENT_TYPE, "application/json")], super::openapi())).await
+/// It is compressed only once, since anybody may ask for it.
+async fn openapi(headers: HeaderMap) -> Public {
+    static GZIPPED: LazyLock<io::Result<Vec<u8>>> =
+        LazyLock::new(|| gzip(super::openapi().as_bytes(), Compression::default()));
+    let head = [(CONTENT_TYPE, "application/json"), (VARY, "accept-encoding")];
+    match accepts_gzip(&headers).then(|| GZIPPED.as_deref()) {
+        Some(Ok(gzipped)) => Public::whole((head, [(CONTENT_ENCODING, "gzip")], gzipped)).await,
+        _ => Public::whole((head, super::openapi())).await,
+    }
 }
 
 #[cfg(test)]

@@ -10,25 +10,23 @@ use roost_api::conversations::{
 };
 use roost_api::directory::ConversationEntries;
 use roost_api::{PathTemplate, escape};
-use roost_client::protocol::MembersCount;
+use roost_client::protocol::limits::MAX_PAGE;
+use roost_client::protocol::{CompactString, Member, MembersCount, MembersPage};
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::{ConversationId, UserId};
-use serde_json::Value;
+use serde::Deserialize;
+use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::directory::cell;
-use crate::exit::{Cause, Failure};
-use crate::names::{Named, look_up_all};
+use crate::names::{Named, look_up_all, require_known};
 use crate::output::{json_line, name, note, print_table, say, time};
 use crate::progress::Progress;
 use crate::target::Target;
 
-/// The unknown users whom a refusal names.
-const MAX_NAMED: usize = 10;
-
 /// List a conversation's members
 ///
-/// Prints each member's ID and role, when they joined, and their name.
+/// Prints each member's ID, role and name, and for the first 5,000 when they joined.
 #[derive(Debug, Args)]
 pub(super) struct Show {
     /// The conversation ID
@@ -83,7 +81,7 @@ impl SetRole {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let (api, path) = (self.target.api()?, ROLE_PATH.fill([&self.conversation, &self.user]));
         let user = Named::checked(&api, &self.user).await?;
-        api.submit::<Value>(Method::PUT, &path, &serde_json::json!({ "role": self.role })).await?;
+        api.submit::<Value>(Method::PUT, &path, &json!({ "role": self.role })).await?;
         say!("{} has the role {} in {}", user.label(), self.role, name(self.conversation.as_str()));
         Ok(())
     }
@@ -93,23 +91,62 @@ impl Show {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
         let path = CONVERSATION_PATH.fill([&self.conversation]);
+        // The node's response stays as it is, whatever its version.
+        let mut found: Value = api.fetch(Method::GET, &path).await?;
+        let ConversationDetails { members: first, more, member_count, .. } =
+            Deserialize::deserialize(&found)?;
+        let rest = match first.last().filter(|_| more) {
+            Some(last) => {
+                self.after(&api, last.user.clone(), member_count.saturating_sub(first.len()))
+                    .await?
+            }
+            None => Vec::new(),
+        };
         if self.json {
-            // Print the node's response unchanged, whatever its version.
-            return json_line(&api.fetch::<Value>(Method::GET, &path).await?);
+            if let Some(members) = found["members"].as_array_mut().filter(|_| more) {
+                members.extend(rest.iter().map(|it| json!({ "user": it.user, "role": it.role })));
+                found["more"] = false.into();
+            }
+            return json_line(&found);
         }
-        let found: ConversationDetails = api.fetch(Method::GET, &path).await?;
-        let named =
-            look_up_all(&api, found.members.iter().map(|it| it.user.as_str()), false).await?;
-        let rows = found.members.iter().zip(named).map(|(member, user)| {
+        let first = first.into_iter().map(|it| (it.user, it.role, time(it.joined_at_ms)));
+        let all = Vec::from_iter(
+            first.chain(rest.into_iter().map(|it| (it.user, it.role, "-".to_owned()))),
+        );
+        let named = look_up_all(&api, all.iter().map(|(user, ..)| user.as_str()), false).await?;
+        let rows = all.into_iter().zip(named).map(|((id, role, since), user)| {
             [
-                name(&member.user).into_owned(),
-                member.role.to_string(),
-                time(member.joined_at_ms),
+                name(&id).into_owned(),
+                role.to_string(),
+                since,
                 cell(user.0.name.as_deref()) + &user.mark(),
             ]
         });
         print_table(["user", "role", "since", "name"], rows);
         Ok(())
+    }
+
+    /// The members after this one, of whom there are about `count`.
+    async fn after(
+        &self,
+        api: &Api,
+        user: CompactString,
+        count: usize,
+    ) -> anyhow::Result<Vec<Member>> {
+        let (path, progress) = (
+            MEMBERS_PATH.fill([&self.conversation]),
+            Progress::new("reading members", count as u64),
+        );
+        let (mut members, mut next) = (Vec::new(), Some(user));
+        while let Some(after) = next {
+            let path = format!("{path}?limit={MAX_PAGE}&after={}", escape(&after));
+            let page: MembersPage = api.fetch(Method::GET, &path).await?;
+            progress.add(page.members.len() as u64);
+            members.extend(page.members);
+            next = page.next;
+        }
+        progress.finish();
+        Ok(members)
     }
 }
 
@@ -117,19 +154,8 @@ impl Add {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let (change, api) = (&self.change, self.change.target.api()?);
         if !self.new {
-            let named = look_up_all(&api, change.members.iter().map(UserId::as_str), false).await?;
-            let unknown: Vec<_> =
-                change.members.iter().zip(named).filter(|(_, it)| it.is_unknown()).collect();
-            for (user, _) in unknown.iter().take(MAX_NAMED) {
-                Named::checked(&api, user).await?;
-            }
-            if !unknown.is_empty() {
-                let (count, all) = (unknown.len(), change.members.len());
-                let message = format!(
-                    "nobody was added, since {count} of {all} users are unknown; --new adds them in advance"
-                );
-                return Err(Failure::new(Cause::Refused, message).into());
-            }
+            let users = Vec::from_iter(change.members.iter().map(UserId::as_str));
+            require_known(&api, &users, "--new adds them in advance").await?;
         }
         let count = change.post(&api, MEMBERS_PATH).await?;
         say!("{} has {count} members", name(change.conversation.as_str()));
