@@ -8,7 +8,7 @@ import { SITE_POLL_MS } from '../../../sdk/js/src/site.js'
 import { Cluster } from '../../../sdk/js/test/cluster.js'
 import { relayTo } from '../../../sdk/js/test/launcher.js'
 import { ALL, audit, until, visit } from '../support.js'
-import { accept, connection, openChat, sees, setUpTeam, write } from './support.js'
+import { accept, connection, openChat, press, sees, setUpTeam, write } from './support.js'
 
 /** @typedef {import('playwright-core').Page} Page */
 
@@ -20,6 +20,7 @@ const link = await relayTo(hub.addresses[0])
 const ashore = new Backend({ nodes: hub.addresses, token: hub.token('ops', '1h', '--admin') })
 after(() => ashore.close())
 
+await hub.call('PUT', '/v1/policies', { directory: 'anyone' })
 const people = ['Ann', 'Ben', 'Cleo'].map((name) => ({ user: name.toLowerCase(), name }))
 await hub.call('POST', '/v1/sign-in/invitations', { people })
 for (const { user, name } of people) await hub.act(user, 'set_profile', { name })
@@ -103,6 +104,24 @@ test('a message that the hub refuses stays with its author, who can send it agai
   await refused.locator('[part~=resend]').click()
   await until('the hub has it', async () => (await atHub(deck)).includes('Man the <b>pumps</b>'))
   await refused.waitFor({ state: 'detached' })
+})
+
+test('a channel that is created without the link has the chosen members', async () => {
+  const page = await annIn('Crew')
+  await link.cut()
+  await press(page, 'New channel')
+  await page.getByLabel('Channel name').fill('Galley')
+  await page.getByRole('checkbox', { name: 'Ben' }).click()
+  await audit(page, 'site-new-channel')
+  await press(page, 'Create')
+  /** @param {Cluster} place */
+  const hasBen = async (place) =>
+    (await place.act('ben', 'conversations')).conversations.some(
+      (/** @type {any} */ { name }) => name === 'Galley',
+    )
+  await until('Ben is in it at the site', () => hasBen(ship))
+  await link.mend()
+  await until('and at the hub', () => hasBen(hub))
 })
 
 test('files show their names, and what needs the hub is not offered', async () => {
