@@ -124,8 +124,9 @@ def test_three_commands_join_a_site_which_gets_only_what_its_people_may_read(fle
     assert b"hub_link" not in ship.api.request_once("GET", "/metrics")[1]
     assert b"roost_site_" not in hub.api.request_once("GET", "/metrics")[1]
     replaced, invitation = fleet.invite(), fleet.invite()
-    assert "1 conversations with 1 messages" in hub.run("site", "add", "ship", "ann", "--dry-run")
-    assert "nobody" in hub.run_failing("site", "add", "ship", "ann", "nobody", "--dry-run")
+    assert "conversations: 1, messages: 1" in hub.run("site", "add", "ship", "ann", "--dry-run")
+    refusal = hub.run_failing("site", "add", "ship", "ann", "xeno", "yuri", "--dry-run")
+    assert all(it in refusal for it in ("no user xeno", "no user yuri", "2 of 3"))
     assert own(hub)["people"] == []
     (fleet.folder / "crew.csv").write_text("\ufeffid;name\r\nann;Ann\r\nbob;Bob\r\n")
     hub.run("site", "add", "ship", "--csv", "crew.csv")
@@ -338,7 +339,9 @@ def test_a_restored_site_stops_until_it_joins_again(fleet: Fleet) -> None:
     say(ship, "ann", "after it", conversation=group)
     assert finding(ship, "site_stopped")["severity"] == "degraded"
     assert finding(hub, "site_stopped")["next"].startswith("roost site invite ship")
-    ship.run("site", "join", fleet.invite())
+    # It keeps its address, since the new one is closed.
+    closed = f"https://{HOST}:{free_port()}"
+    ship.run("site", "join", hub.run("site", "invite", "ship", "--url", closed).strip())
     fleet.shows(hub, ["welcome", "before the loss", "after it"])
     fleet.shows(ship, ["welcome", "after it", "before the loss"])
     for node in hub, ship:

@@ -178,9 +178,11 @@ pub(super) fn advice_for(service: &SignIn, url: &str) -> Result<Vec<String>, Err
         format!("{url} has no TLS, so others on the network can read messages and take over sign-ins, and browsers show no notifications")
     });
     let is_off = active::load(service)?.policies.directory != Directory::Anyone;
-    let directory =
-        "people cannot find each other by name until you run `roost policy directory=anyone`";
-    Ok(plain.into_iter().chain(is_off.then(|| directory.to_owned())).collect())
+    let place = if service.reads.read_inline(|view| view.is_site())? { " at the hub" } else { "" };
+    let directory = format!(
+        "people cannot find each other by name until you run `roost policy directory=anyone`{place}"
+    );
+    Ok(plain.into_iter().chain(is_off.then_some(directory)).collect())
 }
 
 /// An address without a page's name or a final slash.

@@ -42,7 +42,7 @@ impl Sites {
             }
         }
         let key = rand::random();
-        let position = old.map(|link| (link.confirmed.count, link.confirmed.hash));
+        let position = old.as_ref().map(|link| (link.confirmed.count, link.confirmed.hash));
         let request = SiteJoin { secret: to_text(&secret), key: to_text(&key), position };
         let call = async |url: &str| {
             let hub = Connection::open(self.core.network(), url, (&site, &secret)).await?;
@@ -54,7 +54,12 @@ impl Sites {
             }
         };
         let mut failures = Vec::new();
-        for url in urls.split(',') {
+        // The hub does not remember the addresses of an earlier invitation.
+        let earlier = old.map(|link| link.url).filter(|it| *it != urls);
+        let lists = [&urls].into_iter().chain(&earlier);
+        let all =
+            Vec::from_iter(lists.flat_map(|urls| urls.split(',').map(move |url| (url, urls))));
+        for (url, urls) in all {
             match call(url).await {
                 Ok(SiteJoined { warn_after_ms }) => {
                     let link = Link::new(site.clone(), urls.clone(), key, warn_after_ms);

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::api::Api;
 use crate::exit::{Cause, Failure};
 use crate::invite::read_list;
+use crate::names::require_known;
 use crate::output::{json_line, name, note, number, say, text, time};
 use crate::target::{Inquiry, Target};
 
@@ -127,15 +128,19 @@ impl People {
     async fn add(self, dry_run: bool) -> anyhow::Result<()> {
         let api = self.target.api()?;
         let request = SitePeople { users: self.read(&api).await?, dry_run };
+        let users = Vec::from_iter(request.users.iter().map(String::as_str));
+        require_known(&api, &users, "`roost user invite` at the hub creates them").await?;
         let SiteCopy { conversations, messages, bytes, is_partial } =
             api.submit(Method::POST, &PEOPLE_PATH.fill([&self.site]), &request).await?;
         say!(
-            "{} {} {} conversations with {} messages, about {} kB",
+            "{} {} about {} kB; people: {}, conversations: {}{}, messages: {}",
             self.site,
             if dry_run { "would get" } else { "gets" },
-            format_args!("{}{}", if is_partial { "over " } else { "" }, number(conversations)),
-            number(messages),
-            number(bytes.div_ceil(1_000))
+            number(bytes.div_ceil(1_000)),
+            number(users.len() as u64),
+            if is_partial { "over " } else { "" },
+            number(conversations),
+            number(messages)
         );
         Ok(())
     }
