@@ -12,6 +12,13 @@ if (!existsSync(CHROMIUM))
 /** A name that is no secure context, as an address in a local network. */
 export const PLAIN = 'chat.test'
 
+/** Chromium warns whenever a client closes while it is connecting, which no page can prevent. */
+const ABANDONED_SOCKET = /WebSocket is closed before the connection is established/
+
+/** Whether a console message is an error or a warning about the page. @param {import('playwright-core').ConsoleMessage} message */
+export const isComplaint = (message) =>
+  /error|warning/.test(message.type()) && !ABANDONED_SOCKET.test(message.text())
+
 export const launch = () =>
   chromium.launch({
     executablePath: CHROMIUM,

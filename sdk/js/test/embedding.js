@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import axe from 'axe-core'
 import { build } from 'esbuild'
 import { Roost } from '../src/index.js'
-import { launch } from './browser.js'
+import { isComplaint, launch } from './browser.js'
 import { Cluster, DEADLINE_MS, freePort, until } from './cluster.js'
 
 /** @typedef {import('playwright-core').Locator} Locator */
@@ -78,7 +78,7 @@ export async function watch(page) {
   )
   page.setDefaultTimeout(DEADLINE_MS)
   page.on('pageerror', (error) => pageErrors.push(String(error.stack)))
-  page.on('console', (message) => /error|warning/.test(message.type()) && pageErrors.push(message.text()))
+  page.on('console', (message) => isComplaint(message) && pageErrors.push(message.text()))
   return page
 }
 

@@ -8,7 +8,7 @@ import { createElement } from 'react'
 import { renderToString } from 'react-dom/server'
 import { Roost } from '../src/index.js'
 import * as hooks from '../src/react.js'
-import { launch, serve } from './browser.js'
+import { isComplaint, launch, serve } from './browser.js'
 import { Cluster, freePort, nightly, until } from './cluster.js'
 
 const PAGE_PORT = freePort()
@@ -111,7 +111,7 @@ async function open(test) {
   const sockets = new Set()
   page.on('websocket', (socket) => sockets.add(socket.on('close', () => sockets.delete(socket))))
   page.on('pageerror', (error) => complaints.push(String(error)))
-  page.on('console', (message) => /error|warning/.test(message.type()) && complaints.push(message.text()))
+  page.on('console', (message) => isComplaint(message) && complaints.push(message.text()))
   await page.goto(`http://127.0.0.1:${PAGE_PORT}`)
   /** Calls `render` in the page. @param {unknown[]} input */
   const render = (...input) => page.evaluate(`render(...${JSON.stringify(input)})`)
