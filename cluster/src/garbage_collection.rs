@@ -52,6 +52,7 @@ pub(crate) struct Collector {
     pub(crate) clock_check: Arc<ClockCheck>,
     pub(crate) submitter: Submitter,
     pub(crate) progress: Arc<Progress>,
+    pub(crate) thread: host::StepThread,
 }
 
 /// A recurring, incremental scan of the store.
@@ -389,7 +390,7 @@ async fn step<S: Send + 'static>(
         let found = store.view(|view| view.pack_entries(run_step(view, &mut state, now_ms)?))?;
         Ok::<_, Fault>((state, found))
     };
-    let (state, found) = match host::background(scan).await {
+    let (state, found) = match collector.thread.run(scan).await.and_then(|step| Ok(step?)) {
         Ok(step) => step,
         Err(why) => return jobs::report(Err(why)),
     };

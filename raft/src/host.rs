@@ -6,10 +6,14 @@
 use std::any::Any;
 use std::cell::Cell;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::mpsc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use roost_storage::background;
+use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::jobs;
@@ -87,7 +91,7 @@ async fn on_thread(work: Box<dyn FnOnce() -> AnyResult + Send>) -> io::Result<An
     let done = tokio::task::spawn_blocking(work).await;
     let is_supervised = jobs::record_progress();
     match done {
-        Err(why) if is_supervised && why.is_panic() => std::panic::resume_unwind(why.into_panic()),
+        Err(why) if is_supervised && why.is_panic() => resume_unwind(why.into_panic()),
         done => done.map_err(io::Error::other),
     }
 }
@@ -108,6 +112,47 @@ where
     blocking::<T, io::Error>(move || Ok(background::run(work)??)).await
 }
 
+type Task = Box<dyn FnOnce() + Send>;
+
+/// One low-priority thread for the short steps of frequent jobs. [`background`] would start two threads for each step.
+///
+/// It starts with the first step. Dropping it waits for those that are queued.
+#[derive(Debug, Default)]
+pub struct StepThread(Mutex<Option<(mpsc::Sender<Task>, background::Worker)>>);
+
+impl StepThread {
+    /// Runs a step after the earlier ones. A panic continues in the caller.
+    ///
+    /// # Errors
+    /// The thread could not be spawned.
+    pub async fn run<T: Send + 'static>(
+        &self,
+        step: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<T> {
+        if is_simulated() {
+            return Ok(step());
+        }
+        let (sender, result) = oneshot::channel();
+        self.enqueue(Box::new(move || drop(sender.send(catch_unwind(AssertUnwindSafe(step))))))?;
+        let result = result.await.map_err(io::Error::other)?;
+        jobs::record_progress();
+        result.map_or_else(|panic| resume_unwind(panic), Ok)
+    }
+
+    fn enqueue(&self, task: Task) -> io::Result<()> {
+        let mut started = self.0.lock();
+        let (queue, _) = match &mut *started {
+            Some(thread) => thread,
+            none => {
+                let (queue, tasks) = mpsc::channel::<Task>();
+                let run_all = move || tasks.into_iter().for_each(|task| task());
+                none.insert((queue, background::Worker::start("roost-steps", run_all)?))
+            }
+        };
+        queue.send(task).map_err(|_| io::Error::other("the thread for steps has ended"))
+    }
+}
+
 /// Starts a short-lived task; permanent ones are supervised jobs. Boxed, all of them are one kind of task, which is compiled once.
 pub fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     spawn_boxed(Box::pin(task))
@@ -121,4 +166,24 @@ pub fn job<T>(task: impl Future<Output = T>) -> impl Future<Output = T> {
 
 fn spawn_boxed(task: BoxFuture<'static, ()>) -> JoinHandle<()> {
     tokio::spawn(task)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::thread;
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn steps_share_one_background_thread_which_outlasts_a_panic() {
+        let steps = StepThread::default();
+        let identify = || (thread::current().id(), background::is_job());
+        let first = steps.run(identify).await.unwrap();
+        assert!(first.0 != thread::current().id() && first.1);
+        let failing = AssertUnwindSafe(steps.run(|| panic!("a step fails")));
+        assert!(failing.catch_unwind().await.is_err());
+        assert_eq!(steps.run(identify).await.unwrap(), first);
+    }
 }

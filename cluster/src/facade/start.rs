@@ -358,6 +358,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             group: group.clone(),
             clock_check: clock_check.clone(),
             submitter: submitter.clone(),
+            thread: host::StepThread::default(),
         }),
         evictor: Evictor {
             group: group.clone(),
