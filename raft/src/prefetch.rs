@@ -89,8 +89,8 @@ pub(crate) async fn for_entry(
         // An error here is a truncation, or is found again when the entry is applied.
         let later = log.and_then(|log| log.read(next, u64::MAX, LOOKAHEAD_BYTES).ok());
         let entries = std::iter::once(&first).chain(later.iter().flatten());
-        let upcoming = Upcoming::of(entries.filter_map(entry_payload));
-        (read_few(&shared, &upcoming), upcoming)
+        let mut upcoming = Upcoming::of(entries.filter_map(entry_payload));
+        (read_few(&shared, &mut upcoming), upcoming)
     })
     .await?;
     for _ in 0..MAX_ROUNDS {
@@ -100,14 +100,14 @@ pub(crate) async fn for_entry(
         read_all(store, reads).await?;
         let store = Arc::clone(store);
         (reads, upcoming) =
-            host::run_blocking(move || (store.reads_for(&upcoming), upcoming)).await?;
+            host::run_blocking(move || (store.reads_for(&mut upcoming), upcoming)).await?;
     }
     Ok(())
 }
 
 /// Makes the entries' reads on this thread while they are few and fast, since each hand-off wakes two threads. Returns the
 /// next ones.
-fn read_few(store: &Store, upcoming: &Upcoming) -> Vec<ColdRead> {
+fn read_few(store: &Store, upcoming: &mut Upcoming) -> Vec<ColdRead> {
     let (began, mut reads) = (Instant::now(), store.reads_for(upcoming));
     for _ in 0..MAX_ROUNDS {
         if reads.is_empty() || reads.len() > CACHED_READS {

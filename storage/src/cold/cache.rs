@@ -58,6 +58,11 @@ pub(crate) fn dry_run(lookups: impl FnOnce()) -> Vec<Read> {
     LACKING.take().unwrap_or_default()
 }
 
+/// How many reads this thread's dry run has lacked so far.
+pub(crate) fn count_lacking() -> usize {
+    LACKING.with_borrow(|all| all.as_ref().map_or(0, Vec::len))
+}
+
 /// How often this thread has read from an engine.
 pub(crate) fn engine_reads() -> u64 {
     ENGINE_READS.get()

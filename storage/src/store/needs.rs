@@ -30,7 +30,13 @@ use crate::users::query::DeletionLookup as _;
 use crate::{Fault, files, messages, retention, signals, threads, users, version};
 
 /// Looks up what a batch needs. It changes only the ledger's memos.
-pub(super) fn look_up(tx: &mut Tx<'_>, batch: &Batch) {
+///
+/// `select` gets each command's index and its lookups, which it may leave out.
+pub(super) fn look_up(
+    tx: &mut Tx<'_>,
+    batch: &Batch,
+    select: &mut dyn FnMut(usize, &mut dyn FnMut()),
+) {
     tx.ledger.dedup_hashes.clear();
     let at_ms = batch.at_ms.max(tx.now_ms());
     if tx.ledger.state.feed.retention_limits.is_some() && tx.hot.active.feed.is_none() {
@@ -39,29 +45,37 @@ pub(super) fn look_up(tx: &mut Tx<'_>, batch: &Batch) {
     let _ = crate::sites::load_place(tx);
     let _ = tx.look_up_expiring(batch.commands.len() * DEDUP_EXPIRE_PER_COMMAND, at_ms);
     let mut sent_to = Vec::new();
-    for mut command in &batch.commands {
-        while let Command::If { condition, then } = command {
-            match condition {
-                Condition::Grounds { user, grounds } => {
-                    grounds.iter().for_each(|ground| drop(tx.holds(user, ground, at_ms)));
-                }
-                Condition::Metadata { about, .. } => drop(tx.metadata_at(&keys::metadata(about))),
-                Condition::Settings(_) | Condition::Webhook { .. } | Condition::Feed(_) => {}
+    for (index, command) in batch.commands.iter().enumerate() {
+        let send = command.unguarded().sending().map(|sending| {
+            let id = match sending.target {
+                Target::Conversation(id) | Target::Announcement(id) => id.clone(),
+                Target::User(peer) => tx.ledger.direct_ids.get(sending.sender, peer),
+            };
+            (sending, id)
+        });
+        select(index, &mut || {
+            conditions(tx, command, at_ms);
+            let Some((sending, id)) = &send else {
+                return drop(other_command(tx, command.unguarded()));
+            };
+            let Sending { sender, client_id, .. } = *sending;
+            tx.look_up_request(DedupKeyRef { sender, client_id });
+            let _ = message(tx, sending, id, (at_ms, &sent_to));
+        });
+        sent_to.extend(send.map(|(_, id)| id));
+    }
+}
+
+fn conditions(tx: &Tx<'_>, mut command: &Command, at_ms: u64) {
+    while let Command::If { condition, then } = command {
+        match condition {
+            Condition::Grounds { user, grounds } => {
+                grounds.iter().for_each(|ground| drop(tx.holds(user, ground, at_ms)));
             }
-            command = then.as_ref();
+            Condition::Metadata { about, .. } => drop(tx.metadata_at(&keys::metadata(about))),
+            Condition::Settings(_) | Condition::Webhook { .. } | Condition::Feed(_) => {}
         }
-        let command = command.unguarded();
-        let Some(sending) = command.sending() else {
-            let _ = other_command(tx, command);
-            continue;
-        };
-        let id = match sending.target {
-            Target::Conversation(id) | Target::Announcement(id) => id.clone(),
-            Target::User(peer) => tx.ledger.direct_ids.get(sending.sender, peer),
-        };
-        tx.look_up_request(DedupKeyRef { sender: sending.sender, client_id: sending.client_id });
-        let _ = message(tx, &sending, &id, (at_ms, &sent_to));
-        sent_to.push(id);
+        command = then.as_ref();
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 
 use super::tx::Tx;
 use super::{Applied, Payload, Store, View, needs};
-use crate::cold::{Read, dry_run};
+use crate::cold::{Read, count_lacking, dry_run};
 use crate::command::{Batch, Command};
 use crate::model::LogPosition;
 use crate::{Fault, codec};
@@ -20,9 +20,9 @@ const MAX_READS: usize = 20_000;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ColdRead(Read);
 
-/// Entries that are about to be applied, in order.
+/// Entries that are about to be applied, in order, and whether each of their commands may still lack a read.
 #[derive(Debug)]
-pub struct Upcoming(Vec<Batch>);
+pub struct Upcoming(Vec<(Batch, Vec<bool>)>);
 
 impl Upcoming {
     /// Skips entries that do not decode, which `apply` reports.
@@ -31,7 +31,11 @@ impl Upcoming {
             Payload::Batch(bytes) => codec::decode_batch(bytes).ok(),
             Payload::Blank | Payload::Membership(_) => None,
         });
-        Self(batches.collect())
+        let all_open = |batch: Batch| {
+            let open = vec![true; batch.commands.len()];
+            (batch, open)
+        };
+        Self(batches.map(all_open).collect())
     }
 }
 
@@ -54,17 +58,30 @@ impl Store {
         position: LogPosition,
         payload: Payload<'_>,
     ) -> Result<Option<Applied>, Fault> {
-        self.apply_if(position, payload, |tx, batch| lacking(tx, batch).is_empty())
+        self.apply_if(position, payload, |tx, batch| {
+            let mut until_one_lacks = |_, look_up: &mut dyn FnMut()| {
+                if count_lacking() == 0 {
+                    look_up();
+                }
+            };
+            lacking(tx, batch, &mut until_one_lacks).is_empty()
+        })
     }
 
-    /// The next reads that these entries need. Waits for an entry that is being applied.
-    pub fn reads_for(&self, entries: &Upcoming) -> Vec<ColdRead> {
+    /// The next reads that these entries need. It skips the commands that needed none before. Waits for an entry that is being applied.
+    pub fn reads_for(&self, entries: &mut Upcoming) -> Vec<ColdRead> {
         let mut ledger = self.applier.lock();
         let mut tx = self.begin(&mut ledger);
         let mut reads = Vec::new();
-        for batch in &entries.0 {
+        for (batch, open) in &mut entries.0 {
             if reads.len() < MAX_READS {
-                reads.append(&mut lacking(&mut tx, batch));
+                reads.append(&mut lacking(&mut tx, batch, &mut |index, look_up| {
+                    let before = count_lacking();
+                    if open[index] {
+                        look_up();
+                    }
+                    open[index] = count_lacking() > before;
+                }));
             }
         }
         distinct(reads)
@@ -106,9 +123,13 @@ impl Store {
     }
 }
 
-fn lacking(tx: &mut Tx<'_>, batch: &Batch) -> Vec<Read> {
+fn lacking(
+    tx: &mut Tx<'_>,
+    batch: &Batch,
+    select: &mut dyn FnMut(usize, &mut dyn FnMut()),
+) -> Vec<Read> {
     let counted = tx.ledger.read.get();
-    let reads = dry_run(|| needs::look_up(tx, batch));
+    let reads = dry_run(|| needs::look_up(tx, batch, select));
     tx.ledger.read.set(counted);
     reads
 }

@@ -45,7 +45,7 @@ fn wake_group_of(members: usize) {
         let (store, payload) = (&node.store, Payload::Batch(&bytes));
         let mut rounds = Vec::new();
         while store.apply_from_memory(node.next(), payload).unwrap().is_none() {
-            let reads = store.reads_for(&Upcoming::of([payload]));
+            let reads = store.reads_for(&mut Upcoming::of([payload]));
             reads.iter().for_each(|read| store.prefetch(read));
             rounds.push(reads.len());
             assert!(rounds.len() <= 3, "{rounds:?}");

@@ -327,8 +327,8 @@ fn a_change_of_members_prefetches_no_others_during_a_conversion() {
         restart(&mut node);
         let batch = roost_storage::command::Batch { at_ms: 0, commands: vec![command] };
         let entry = roost_storage::codec::encode(&batch);
-        let upcoming = Upcoming::of([Payload::Batch(&entry)]);
-        while let reads @ [_, ..] = &*node.store.reads_for(&upcoming) {
+        let mut upcoming = Upcoming::of([Payload::Batch(&entry)]);
+        while let reads @ [_, ..] = &*node.store.reads_for(&mut upcoming) {
             assert!(reads.len() < 50, "{} reads", reads.len());
             reads.iter().for_each(|read| node.store.prefetch(read));
         }

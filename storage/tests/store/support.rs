@@ -202,13 +202,13 @@ impl Node {
         commands: Vec<Command>,
     ) -> (Applied, u64) {
         let bytes = codec::encode_batch(&Batch { at_ms, commands: commands.clone() }).unwrap();
-        let upcoming = roost_storage::store::Upcoming::of([Payload::Batch(&bytes)]);
+        let mut upcoming = roost_storage::store::Upcoming::of([Payload::Batch(&bytes)]);
         // Otherwise `apply` would make this checkpoint, which moves records out of memory.
         if !self.store.has_room() {
             self.store.checkpoint().unwrap();
         }
         for _ in 0..8 {
-            self.store.reads_for(&upcoming).iter().for_each(|read| self.store.prefetch(read));
+            self.store.reads_for(&mut upcoming).iter().for_each(|read| self.store.prefetch(read));
         }
         let before = self.store.cold_reads().missed;
         let applied = self.apply_at(at_ms, commands);
