@@ -77,8 +77,8 @@ impl Hub {
                 match item {
                     Item::Roster(roster) => call.roster = roster.hash(),
                     Item::Reset { cursor, .. } | Item::Cursor(cursor) => call.cursor = Some(cursor),
-                    Item::AccountsAfter(number) | Item::Account(number, _) => {
-                        call.accounts = Some(number);
+                    Item::ErasuresAfter(number) | Item::Erasure(number, _) => {
+                        call.erasures = Some(number);
                     }
                     _ => {}
                 }

@@ -319,7 +319,7 @@ pub(crate) enum Kind {
     Site = 192,
     SitePerson = 193,
     SiteOutcome = 194,
-    AccountChange = 195,
+    Erasure = 195,
     HubLink = 196,
     LocalPerson = 197,
     Outbox = 198,
@@ -329,6 +329,12 @@ pub(crate) enum Kind {
     HubStay = 202,
     Want = 203,
     RefusedSend = 204,
+    ListedAtHub = 205,
+    ListingVersion = 206,
+    HubOrder = 207,
+    HubSettings = 208,
+    AwaitedFile = 209,
+    DueFile = 210,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

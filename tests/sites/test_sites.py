@@ -4,117 +4,19 @@ from __future__ import annotations
 
 import http.client
 import json
-import re
-import shutil
 import socket
 import threading
 import time
-import uuid
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, suppress
+from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 
 import pytest
 from harness.clocks import HOUR, Clock
 from harness.nodes import Cluster, Node, until
 from harness.wire import Device, Json, Refused
-from launcher import HOST, Relay, default_binary, free_port
+from launcher import HOST, default_binary, free_port
 
-
-def say(node: Node, user: str, body: str, **target: object) -> Json:
-    return node.api.act(user, "send", client_id=uuid.uuid4().hex, body=body, **target)
-
-
-def bodies(node: Node, conversation: str) -> list[str]:
-    try:
-        return [message["body"] for message in node.api.history(conversation, None)]
-    except Refused:
-        return []
-
-
-def own(node: Node) -> Json:
-    return dict(json.loads(node.run("site", "status", "--json"))["sites"][0])
-
-
-def metrics(node: Node) -> dict[str, float]:
-    """The ship's metrics, by their names after `roost_site_`."""
-    text = node.api.request_once("GET", "/metrics")[1].decode()
-    samples = re.findall(r'^roost_site_(\w+)\{site="ship"\} (.+)$', text, re.MULTILINE)
-    return {name: float(value) for name, value in samples}
-
-
-def finding(node: Node, code: str) -> Json:
-    def find() -> Json | None:
-        findings = node.api.call("GET", "/v1/cluster/verdict")["findings"]
-        return next((it for it in findings if it["code"] == code), None)
-
-    return until(f"the finding {code}", find)
-
-
-class Fleet:
-    """A hub with Ann, Bob and Cleo in one group, and a ship with Ann and Bob."""
-
-    def __init__(self, folder: Path, stack: ExitStack, engine: str) -> None:
-        self.folder, self.stack = folder, stack
-        self.hub, self.ship = (self.new_node(it, f"--engine={engine}") for it in ("hub", "ship"))
-        self.link = Relay([self.hub.address])
-        self.url = f"https://{self.link.addresses[0]}"
-        self.group = self.create("ann", "bob", "cleo")
-        say(self.hub, "cleo", "welcome", conversation=self.group)
-
-    def new_node(self, name: str, *settings: str) -> Node:
-        node = Node(default_binary(), self.folder / name, *settings)
-        node.long_timeouts = True
-        self.stack.callback(node.kill)
-        return node.serve()
-
-    def create(self, *members: str) -> str:
-        group = {"kind": "group", "members": members}
-        return str(self.hub.api.call("POST", "/v1/conversations", group)["conversation"])
-
-    def invite(self) -> str:
-        return self.hub.run("site", "invite", "ship", "--url", self.url, "--warn-after=10s").strip()
-
-    def join(self) -> Fleet:
-        invitation = self.invite()
-        self.hub.run("site", "add", "ship", "ann", "bob")
-        self.ship.run("site", "join", invitation)
-        self.shows(self.ship, ["welcome"])
-        return self.settle()
-
-    def shows(self, node: Node, expected: list[str]) -> None:
-        until(f"{node.data.name} has {expected}", lambda: bodies(node, self.group) == expected)
-
-    def settle(self) -> Fleet:
-        until("all is sent", lambda: own(self.ship)["unsent"] == own(self.ship)["incoming"] == 0)
-        return self
-
-    def cut(self) -> None:
-        self.link.offline()
-
-    def mend(self) -> None:
-        self.link.cut()
-        self.link.online()
-
-    def back_up(self, node: Node) -> Callable[[], None]:
-        """Returns the function that replaces the node by this backup."""
-        backup = self.folder / f"{node.data.name}.backup"
-        node.run("backup", backup)
-
-        def restore() -> None:
-            node.kill()
-            shutil.rmtree(node.data)
-            node.run("restore", backup, *node.identity)
-            node.serve()
-
-        return restore
-
-
-@pytest.fixture
-def fleet(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Fleet]:
-    with ExitStack() as stack:
-        yield Fleet(tmp_path, stack, getattr(request, "param", "fjall"))
+from sites.pair import Fleet, bodies, finding, metrics, own, say
 
 
 def test_three_commands_join_a_site_which_gets_only_what_its_people_may_read(fleet: Fleet) -> None:
@@ -146,8 +48,6 @@ def test_three_commands_join_a_site_which_gets_only_what_its_people_may_read(fle
     assert "does not belong" in ship.run_failing("user", "invite", "cleo", "--existing")
     with pytest.raises(Refused, match="does not belong"):
         Device(ship.port, ship.token("cleo"), "phone")
-    assert "roost site remove ship ann" in hub.run_failing("user", "guest", "ann", "--until=30d")
-    assert "ship" in hub.attempt("hold", "place", "--user", "ann").stderr
     hub.run("site", "remove", "ship", "ann", "bob")
     fleet.shows(ship, [])
 
@@ -171,7 +71,7 @@ def test_people_chat_without_the_link_and_see_what_has_not_left(fleet: Fleet) ->
         galley = ann.call("create_conversation", created)["conversation"]
         say(ship, "bob", "soup", conversation=galley)
         with pytest.raises(Refused, match="needs_hub"):
-            ann.call("leave", {"conversation": group})
+            ann.call("ban", {"conversation": group, "user": "bob", "on": True})
         assert ann.call("ping", {})["site"]["relayed_to_ms"] < sent["at_ms"]
         say(hub, "cleo", "ashore", conversation=group)
         for node in hub, ship:

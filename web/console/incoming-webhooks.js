@@ -19,17 +19,19 @@ const INCOMING = '/v1/incoming-webhooks'
 const urls = new Shelf('incoming webhooks')
 
 /** @param {import('./api.js').Api} api @returns {Promise<boolean>} whether one was created */
-function create(api) {
+async function create(api) {
+  const isSite = Boolean((await api.get('/v1/sites').catch(() => undefined))?.hub)
+  const person = input({ name: 'user', required: true })
   const name = input({ name: 'name', required: true, pattern: '.*\\S.*', dir: 'auto' })
   const conversations = conversationField(api, say('posts_to'), 'radio')
   return confirmChange({
     title: say('create_title'),
     says: say('create_says'),
-    field: el('div', { class: 'stack' }, labelled(say('posts_as'), name), conversations.node),
+    field: el('div', { class: 'stack' }, labelled(say('posts_as'), name), isSite && labelled(say('posts_for'), person), conversations.node),
     action: say('create_do'),
     danger: false,
     async run() {
-      const request = { name: name.value.trim(), conversation: conversations.chosen()[0] }
+      const request = { name: name.value.trim(), conversation: conversations.chosen()[0], ...(isSite && { user: person.value.trim() }) }
       const { id, url } = await api.change('POST', INCOMING, request)
       urls.add([{ id, name: request.name, secret: url }])
       if (location.hash !== '#/webhooks') return () => common('secret_waits', { view: common('webhooks') })

@@ -108,6 +108,7 @@ const describeAtHub = (site) => [
   [say('contact'), moment(site.contact_ms)],
   [say('unsent_at_hub'), backlog(site)],
   [say('behind'), count(site.incoming)],
+  [say('files'), count(site.waiting_files)],
   [say('current_to'), moment(site.current_to_ms)],
   [say('access'), say(site.is_access_pending ? 'access_pending' : 'access_none')],
   [say('refused'), count(site.refused)],
@@ -122,6 +123,7 @@ function describeOwn(site, hub) {
     [say('contact'), moment(site.contact_ms)],
     [say('unsent'), backlog(site)],
     [say('copies'), count(site.incoming)],
+    [say('files'), count(site.waiting_files)],
     [say('refused'), count(site.refused)],
     [say('skipped'), count(site.skipped)],
   ]

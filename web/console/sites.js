@@ -4,13 +4,16 @@
  * @typedef {{
  *   name: string, state: 'invited' | 'up' | 'down' | 'paused' | 'diverged' | 'outdated' | 'revoked', people: string[],
  *   contact_ms: number | null, error: string | null, unsent: number, unsent_since_ms: number | null, incoming: number,
- *   current_to_ms: number | null, is_access_pending: boolean, refused: number, skipped: number, skew_ms: number | null,
+ *   current_to_ms: number | null, is_access_pending: boolean, refused: number, skipped: number,
+ *   waiting_files: number, skew_ms: number | null,
  * }} Site
  *
  * @typedef {{ hub: string | null, sites: Site[] }} Sites
  *
  * @typedef {{
- *   user: string, conversation: string, action: 'send' | 'edit' | 'recall' | 'react' | 'create',
+ *   user: string, conversation: string | null,
+ *   action: 'send' | 'edit' | 'recall' | 'react' | 'create' | 'add' | 'remove' | 'leave' | 'join' | 'change' | 'pin'
+ *     | 'profile' | 'relation' | 'report' | 'delete_file',
  *   written_at_ms: number, refused_at_ms: number, reason: string, text: string | null,
  * }} RefusedWrite
  */

@@ -21,7 +21,7 @@ import { finishRevocations } from './revocations.js'
  * @property {string | null} web_push
  * @property {boolean} [keeps_session] whether the provider is known not to ask for credentials again
  * @property {boolean} [directory] whether people can be found by name
- * @typedef {{ user: string, token: string, expires_at_ms: number, renewable: boolean, credentials_not_asked?: boolean }} SignedIn
+ * @typedef {{ user: string, token: string, expires_at_ms: number, renewable: boolean, renewable_offline?: boolean, credentials_not_asked?: boolean }} SignedIn
  * @typedef {'reauthenticate' | 'choose_account'} Prompt what the provider must ask for, although it knows the browser
  */
 

@@ -149,11 +149,6 @@ function nameForm(client) {
 
 /** @param {Roost} client */
 export function profileForm(client) {
-  if (client.site.value) {
-    const hints = [text('userId', { user: client.user }), text('profileAtHub')]
-    const node = el('div', { class: 'profile' }, ...hints.map((hint) => el('p', { class: 'hint' }, hint)))
-    return { node, stop() {} }
-  }
   const parts = [pictureControls(client), nameForm(client)]
   const stop = () => {
     for (const stop of parts.flatMap(({ stops }) => stops)) stop()

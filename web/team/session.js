@@ -51,7 +51,7 @@ export async function redeem(invitation) {
 }
 
 /** Stores a sign-in, and signs out whoever else was here. @param {import('../shared/provider.js').SignedIn} signedIn */
-export async function begin({ user, token, expires_at_ms, renewable, credentials_not_asked }) {
+export async function begin({ user, token, expires_at_ms, renewable, renewable_offline, credentials_not_asked }) {
   await finishLeaving()
   const { session: before, absent } = read()
   const { device, signOuts } = browser.read()
@@ -59,7 +59,7 @@ export async function begin({ user, token, expires_at_ms, renewable, credentials
   const { notifies, sounds } = (!displaced && before) || {}
   const kept = { since_ms: Date.now(), device, signOuts, notifies, sounds }
   update({
-    session: { user, token, expires_at_ms, renewable, credentials_not_asked, ...kept },
+    session: { user, token, expires_at_ms, renewable, renewable_offline, credentials_not_asked, ...kept },
     attempt: randomId(),
     absent: absent.filter((other) => other !== user),
   })
@@ -152,17 +152,21 @@ export async function clearAfterRefusal(session) {
   await finishLeaving()
 }
 
-/** Renews an invited device's token if that is due. The next call repeats a failure. @param {string} user */
+/** Renews a token if that is due: an invited device's, or at a site one whose provider may be unreachable. The next call repeats a failure. @param {string} user */
 export async function renew(user) {
   const { session } = read()
-  if (session?.user !== user || !session.renewable) return
+  if (session?.user !== user || !(session.renewable || session.renewable_offline)) return
   if (!session.hasAskedToPersist) {
     updateSession(user, { hasAskedToPersist: true })
     // The token is this person's only credential, and a browser may evict what it was not asked to keep.
     navigator.storage?.persist?.().catch(() => {})
   }
-  if (Math.abs(Date.now() - session.since_ms) < RENEW_AFTER_MS) return
-  const renewed = await call(user, 'POST', '/v1/sign-in/renewal').catch(() => undefined)
+  const interval_ms = Math.min(RENEW_AFTER_MS, (session.expires_at_ms - session.since_ms) / 4)
+  if (Math.abs(Date.now() - Math.max(session.since_ms, session.declined_ms ?? 0)) < interval_ms) return
+  const renewed = await call(user, 'POST', '/v1/sign-in/renewal').catch(({ code }) => {
+    // The provider responds, and each further try would cost a call across the site's link.
+    if (code === 'forbidden' && session.renewable_offline) updateSession(user, { declined_ms: Date.now() })
+  })
   if (renewed && read().session?.token === session.token)
     updateSession(user, { token: renewed.token, expires_at_ms: renewed.expires_at_ms, since_ms: Date.now() })
 }

@@ -14,6 +14,7 @@ import { record } from '../shared/record.js'
  * @property {boolean} [notifies]
  * @property {boolean} [sounds]
  * @property {boolean} [hasAskedToPersist]
+ * @property {number} [declined_ms] when a site last declined to renew the token
  * @typedef {import('../shared/provider.js').SignedIn & Kept} Session
  * @typedef {object} Stored
  * @property {string} attempt lets an invitation be repeated if the response was lost

@@ -55,6 +55,8 @@ reasons! {
     FileTooLarge = "file_too_large";
     /// The file does not fit in the user's quota.
     OverQuota = "over_quota";
+    /// The file's bytes have yet to cross a site's link. They are on their way, so try again later.
+    FileWaiting = "file_waiting";
     /// The search text has no letter, digit or emoji.
     SearchNoWord = "search_no_word";
     /// A prefix in the search text is too short.

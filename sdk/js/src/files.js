@@ -138,9 +138,10 @@ export class Files {
 
   /**
    * Calls `listener` with a file's URL, and with a new one before that expires or after its node has failed,
-   * until the function that it returns is called. `null` means that the user cannot read the file.
+   * until the function that it returns is called. `null` means that the user cannot read the file, or
+   * with `waiting` that it has yet to cross a site's link.
    * @param {FileRef} file
-   * @param {(url: string | null) => void} listener
+   * @param {import('./urls.js').Watcher['listener']} listener
    * @param {{ thumbnail?: boolean }} [options]
    * @returns {() => void}
    */

@@ -6,20 +6,24 @@ import { isLocal } from './local-files.js'
 
 /**
  * @typedef {ReturnType<typeof import('./attachments.js').downloadFields>} FileRequest
- * @typedef {{ file: FileRequest, resolve: (path: string) => void, reject: (error: unknown) => void, key: string }} Pending
- * @typedef {{ file: FileRequest, listener: (url: string | null) => void, url?: string | null }} Watcher
+ * @typedef {{ path: string, waiting?: 'coming' | 'on_request' | null }} Signed
+ * @typedef {{ request?: () => void }} Waiting the file has yet to cross a site's link; a large one does once `request` is called
+ * @typedef {{ file: FileRequest, resolve: (signed: Signed) => void, reject: (error: unknown) => void, key: string }} Pending
+ * @typedef {{ file: FileRequest, listener: (url: string | null, waiting?: Waiting) => void, shown?: string | null }} Watcher
  */
 
 /** The maximum number of URLs in one request. */
 const BATCH = 100
 /** The fraction of its lifetime after which a URL is renewed, and how often per lifetime watched URLs are checked. */
 const [RENEW_FRACTION, CHECKS_PER_LIFETIME] = [0.7, 10]
+/** How often a node is asked about a watched file that has yet to arrive, in milliseconds. */
+const WAITING_MS = 3_000
 
 export class Urls {
   #http
   /**
    * Signed paths, including pending ones, oldest first.
-   * @type {Map<string, { path: Promise<string>, renew_ms: number }>}
+   * @type {Map<string, { signed: Promise<Signed>, renew_ms: number }>}
    */
   #cache = new Map()
   /** @type {Pending[]} */
@@ -30,6 +34,8 @@ export class Urls {
   #valid_ms = 600_000
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
+  /** Whether the timer is the short one for a waiting file. */
+  #isPolling = false
 
   /** @param {import('./http.js').Http} http @param {import('./previews.js').Previews} previews */
   constructor(http, previews) {
@@ -40,19 +46,24 @@ export class Urls {
   /** @param {FileRequest} file @returns {Promise<string>} */
   async get(file) {
     if (isLocal(file)) return this.previews.url(file, file.thumbnail)
+    return this.#http.url((await this.#signed(file)).path)
+  }
+
+  /** @param {FileRequest} file */
+  #signed(file) {
     const key = JSON.stringify(file)
     let entry = this.#cache.get(key)
     if (!entry || entry.renew_ms <= Date.now()) {
-      /** @type {Promise<string>} */
-      const path = new Promise((resolve, reject) => {
+      /** @type {Promise<Signed>} */
+      const signed = new Promise((resolve, reject) => {
         if (this.#queued.push({ file, key, resolve, reject }) === 1)
           Promise.resolve().then(() => this.#flush())
       })
-      entry = { path, renew_ms: Infinity }
+      entry = { signed, renew_ms: Infinity }
       this.#cache.delete(key)
       this.#cache.set(key, entry)
     }
-    return this.#http.url(await entry.path)
+    return entry.signed
   }
 
   /** @param {FileRequest} file @param {Watcher['listener']} listener */
@@ -81,20 +92,37 @@ export class Urls {
   #stopTimer() {
     clearTimeout(this.#timer)
     this.#timer = undefined
+    this.#isPolling = false
   }
 
   /** @param {Watcher} watcher */
   async #notify(watcher) {
-    const url = await this.get(watcher.file).catch((error) => {
+    const { file } = watcher
+    const find = async () => {
+      if (isLocal(file)) return { url: await this.get(file) }
+      const { path, waiting } = await this.#signed(file)
+      return { url: waiting ? null : this.#http.url(path), path, waiting }
+    }
+    const { url, path, waiting } = await find().catch((error) => {
       // A closed client sends no more updates.
       if (error.code === 'closed' || error.code === 'logged_out') this.#watchers.delete(watcher)
-      return null
+      return { url: null, path: undefined, waiting: undefined }
     })
     if (!this.#watchers.has(watcher)) return
-    this.#timer ??= setTimeout(() => this.refresh(), this.#valid_ms / CHECKS_PER_LIFETIME)
-    if (url === watcher.url) return
-    watcher.url = url
-    tell(watcher.listener, url)
+    if (waiting && !this.#isPolling) {
+      this.#stopTimer()
+      this.#isPolling = true
+    }
+    this.#timer ??= setTimeout(
+      () => this.refresh(),
+      waiting ? WAITING_MS : this.#valid_ms / CHECKS_PER_LIFETIME,
+    )
+    if ((waiting ?? url) === watcher.shown) return
+    watcher.shown = waiting ?? url
+    // The node refuses the download, and fetches the file.
+    const request = () => void this.#http.once(path ?? '', { method: 'HEAD' }).catch(() => this.refresh())
+    const state = waiting ? (waiting === 'coming' ? {} : { request }) : undefined
+    tell((/** @type {string | null} */ url) => watcher.listener(url, state), url)
   }
 
   #flush() {
@@ -115,12 +143,12 @@ export class Urls {
         requested_ms = Date.now()
         return this.#http.once('/v1/file-urls', init)
       })
-      const { urls, valid_ms } = JSON.parse(response.body)
+      const { urls, valid_ms, waiting = [] } = JSON.parse(response.body)
       this.#valid_ms = valid_ms
       for (const [at, pending] of batch.entries()) {
         const entry = this.#cache.get(pending.key)
-        if (entry) entry.renew_ms = requested_ms + RENEW_FRACTION * valid_ms
-        if (urls[at]) pending.resolve(urls[at])
+        if (entry) entry.renew_ms = requested_ms + (waiting[at] ? 0 : RENEW_FRACTION * valid_ms)
+        if (urls[at]) pending.resolve({ path: urls[at], waiting: waiting[at] })
         else this.#fail(pending, new RoostError('not_found', 'file not found'))
       }
     } catch (error) {

@@ -65,13 +65,14 @@ export declare class Files {
     url(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<string>;
     /**
      * Calls `listener` with a file's URL, and with a new one before that expires or after its node has failed,
-     * until the function that it returns is called. `null` means that the user cannot read the file.
+     * until the function that it returns is called. `null` means that the user cannot read the file, or
+     * with `waiting` that it has yet to cross a site's link.
      * @param {FileRef} file
-     * @param {(url: string | null) => void} listener
+     * @param {import('./urls.js').Watcher['listener']} listener
      * @param {{ thumbnail?: boolean }} [options]
      * @returns {() => void}
      */
-    watchUrl(file: FileRef, listener: (url: string | null) => void, { thumbnail }?: {
+    watchUrl(file: FileRef, listener: import('./urls.js').Watcher['listener'], { thumbnail }?: {
         thumbnail?: boolean;
     }): () => void;
 }

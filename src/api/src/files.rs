@@ -111,6 +111,19 @@ pub struct FileUrls {
     pub urls: Vec<Option<String>>,
     /// For how long they are valid at least, in milliseconds.
     pub valid_ms: u64,
+    /// For each file, whether its bytes have yet to cross a site's link. It is omitted if none waits.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<Option<FileWaiting>>,
+}
+
+/// Why a file cannot be read yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FileWaiting {
+    /// Its bytes are on their way.
+    Coming,
+    /// They come once somebody tries to download it.
+    OnRequest,
 }
 
 /// The query of a signed URL.

@@ -90,7 +90,7 @@ pub struct Holds {
     pub holds: Vec<Hold>,
     /// The deleted messages and earlier versions that they keep.
     pub preserved: u64,
-    /// The sites that no hold covers. What is edited or recalled there before it reaches the hub is not kept.
+    /// The sites that have not yet heard of the newest hold. Until then they do not keep what is edited or recalled before it goes up.
     #[serde(default)]
     #[schema(required)]
     pub missed_sites: Vec<String>,

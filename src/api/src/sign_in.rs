@@ -170,6 +170,9 @@ pub struct SignedIn {
     pub expires_at_ms: u64,
     /// Whether it can be renewed until then.
     pub renewable: bool,
+    /// Whether it is also renewed, but only while the provider is unreachable. A site does that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub renewable_offline: bool,
     /// Set if the provider was to ask for credentials, and only asked for an account. Tell the person.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub credentials_not_asked: bool,

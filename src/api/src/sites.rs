@@ -51,10 +51,12 @@ pub struct SiteStatus {
     /// At a hub: the site has all that happened before this.
     #[schema(required)]
     pub current_to_ms: Option<u64>,
-    /// At a hub: whether the site has yet to confirm a suspension, a sign-out, a deletion, or a change of its people or the policies.
+    /// At a hub: whether the site has yet to confirm a suspension, a sign-out, a deletion, a hold, or a change of its people or the settings.
     pub is_access_pending: bool,
     /// Its writes that the hub has refused. A site counts those of the last 90 days, up to 1,000.
     pub refused: u64,
+    /// The files whose bytes are on their way to this cluster, up to 1,000.
+    pub waiting_files: u64,
     /// At a site: the messages that it has missed, since the hub no longer had them.
     pub skipped: u64,
     /// At a hub: the version of the link's format that the site speaks.
@@ -165,8 +167,10 @@ pub struct RefusedWrites {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct RefusedWrite {
     pub user: String,
-    pub conversation: String,
-    /// `send`, `edit`, `recall`, `react` or `create`.
+    #[schema(required)]
+    pub conversation: Option<String>,
+    /// `send`, `edit`, `recall`, `react`, `create`, `add`, `remove`, `leave`, `join`, `change` or `pin`; or without a
+    /// conversation, `profile`, `relation`, `report` or `delete_file`.
     pub action: String,
     pub written_at_ms: u64,
     pub refused_at_ms: u64,

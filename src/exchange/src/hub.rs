@@ -4,23 +4,25 @@ mod page;
 mod concerns;
 mod feed;
 mod fill;
+mod files;
 mod estimate;
 
 use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::model::{SiteId, UserId};
-use roost_storage::sites::{Contact, Item, Position, Request, Site, SiteChange, Want};
+use roost_storage::sites::{Contact, Item, MAX_LISTED, Position, Request, Site, SiteChange, Want};
 use roost_storage::store::View;
 
 pub use self::concerns::Concerns;
 pub use self::estimate::{Estimate, estimate};
+pub use self::files::{awaited, supply};
 pub use self::fill::{HISTORY_MESSAGES, HISTORY_MS};
 use self::page::Page;
 use crate::{Answer, Call, Mode, RECORD_INTERVAL_MS, heartbeat_ms, wire};
 
 /// The hub's policy for profiles.
 pub trait Profiles {
-    /// Whether everybody reads all of them. Otherwise a profile comes down with the conversation that makes it readable.
+    /// Whether everybody but a guest reads all of them. Otherwise a profile comes down with the conversation that makes it readable.
     fn are_public(&self) -> bool;
 
     fn may_read(&self, view: &View<'_>, reader: &UserId, owner: &UserId) -> Result<bool, Fault>;
@@ -41,8 +43,8 @@ fn continues(view: &View<'_>, call: &Call) -> bool {
     call.history.is_none_or(|mark| view.has_issued(mark))
 }
 
-fn accounts(view: &View<'_>, site: &Site, call: &Call) -> u64 {
-    call.accounts.filter(|_| continues(view, call)).unwrap_or(site.contact.accounts)
+fn erasures(view: &View<'_>, site: &Site, call: &Call) -> u64 {
+    call.erasures.filter(|_| continues(view, call)).unwrap_or(site.contact.erasures)
 }
 
 /// The command that records a call, if one is due. `called_ms` is when the call came.
@@ -61,7 +63,7 @@ pub fn contact(
             at_ms: called_ms.max(old.at_ms),
             cursor: call.cursor.filter(|_| continues(view, call)).unwrap_or(0),
             roster: call.roster,
-            accounts: accounts(view, site, call),
+            erasures: erasures(view, site, call),
             backlog: call.backlog,
             skew_ms: call.now_ms.cast_signed().saturating_sub(called_ms.cast_signed()),
             version: wire::VERSION,
@@ -70,7 +72,7 @@ pub fn contact(
         },
     };
     let facts =
-        |it: &Contact| (it.cursor, it.roster, it.accounts, it.backlog.0, it.is_settled, it.version);
+        |it: &Contact| (it.cursor, it.roster, it.erasures, it.backlog.0, it.is_settled, it.version);
     let has_changed = facts(&contact) != facts(&old)
         || settled.is_some_and(|it| it.logical > site.settled.logical);
     let (last_ms, interval_ms) = match call.mode {
@@ -85,7 +87,40 @@ pub fn contact(
     (now_ms.abs_diff(last_ms) >= interval_ms).then(|| Command::Site { site: name.clone(), change })
 }
 
-/// The answer to a call whose requests are applied. Read `site` first, since the state must be at least as new as its position.
+/// The commands that move the read positions which a call reports. None moves over a message that the site has skipped.
+pub fn reads(
+    view: &View<'_>,
+    name: &SiteId,
+    call: &Call,
+    now_ms: u64,
+) -> Result<Vec<Command>, Fault> {
+    let (mut commands, mut people) = (Vec::new(), None);
+    for ask in call.asks.iter().take(MAX_LISTED).filter(|_| continues(view, call)) {
+        let (Want::Read(id, user, _), Some((after, seq))) = (&ask.want, ask.covered) else {
+            continue;
+        };
+        let people = match &mut people {
+            Some(known) => known,
+            none => none.insert(view.site_people(name)?),
+        };
+        if people.contains(user)
+            && !view.access(user)?.is_locked_out(now_ms)
+            && let Some((record, (read, _))) =
+                view.conversation(id)?.zip(view.reader_state(id, user)?)
+            && (read + 1..=record.tail).contains(&seq)
+            && after < view.first_readable(id, &record, Some(user), now_ms)?.max(read + 1)
+        {
+            commands.push(Command::ReadPrivately {
+                user: user.clone(),
+                conversation: id.clone(),
+                seq,
+            });
+        }
+    }
+    Ok(commands)
+}
+
+/// The answer to a call whose requests and [`reads`] are applied, without its download. Read `site` first, since the state must be at least as new as its position.
 pub fn answer(
     view: &View<'_>,
     (name, site): (&SiteId, &Site),
@@ -98,12 +133,12 @@ pub fn answer(
     let roster = view.roster(name)?;
     let mut page = Page::new(view, name, &roster, profiles, now_ms);
     // A name's release must not wait behind a roster that has the next owner.
-    let heard = accounts(view, site, call);
+    let heard = erasures(view, site, call);
     // The site stores this, since the hub's record may be ahead of a restored site.
     let mut items =
-        Vec::from_iter((call.accounts != Some(heard)).then_some(Item::AccountsAfter(heard)));
-    let changes = view.account_changes(heard)?.into_iter();
-    items.extend(changes.map(|(number, change)| Item::Account(number, change)));
+        Vec::from_iter((call.erasures != Some(heard)).then_some(Item::ErasuresAfter(heard)));
+    let changes = view.erasures_after(heard)?.into_iter();
+    items.extend(changes.map(|(number, erasure)| Item::Erasure(number, erasure)));
     if roster.hash() != call.roster {
         items.push(Item::Roster(roster.clone()));
     }
@@ -116,7 +151,8 @@ pub fn answer(
         None => items.push(Item::Reset { cursor: bounds.tail, are_reused }),
         // These go alone, so that they arrive at once.
         Some(_) if !items.is_empty() => {}
-        Some(cursor) if call.asks.is_empty() => {
+        Some(cursor) if call.asks.iter().all(|ask| matches!(ask.want, Want::Read(..))) => {
+            call.asks.iter().try_for_each(|ask| fill::serve(&mut page, ask))?;
             let listed = concerns.after(view, (name, &roster), cursor)?;
             is_caught_up = feed::read(&mut page, (cursor, bounds.tail), listed.as_deref())?;
         }
@@ -134,5 +170,6 @@ pub fn answer(
         items.extend(view.mark().map(Item::History));
     }
     items.extend(state);
-    Ok(Answer { position: site.position, outcomes, items, moment: is_caught_up.then_some(moment) })
+    let (moment, awaited) = (is_caught_up.then_some(moment), awaited(view, name)?);
+    Ok(Answer { position: site.position, outcomes, items, moment, awaited, download: None })
 }

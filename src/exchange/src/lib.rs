@@ -13,7 +13,7 @@ pub mod wire;
 pub mod site;
 pub mod hub;
 
-pub use self::wire::{Answer, Ask, Call, Mode};
+pub use self::wire::{Answer, Ask, Call, Chunk, Download, FileOffset, Mode, ShownBy};
 
 /// About the most bytes of requests in a call, and of items in an answer, before compression. At 64 kbit/s that takes 7 s.
 const PAGE_BYTES: usize = 96 * 1024;

@@ -2,10 +2,15 @@
 
 use roost_storage::Fault;
 use roost_storage::command::Command;
+use roost_storage::files::{Due, Holder};
+use roost_storage::model::ConversationId;
 use roost_storage::sites::{Item, Link, MAX_LISTED, Moment, Trouble, Want};
 use roost_storage::store::View;
 
-use crate::{Answer, Ask, Call, Mode, PAGE_BYTES, RECORD_INTERVAL_MS, heartbeat_ms};
+use crate::{
+    Answer, Ask, Call, Download, FileOffset, Mode, PAGE_BYTES, RECORD_INTERVAL_MS, ShownBy,
+    heartbeat_ms,
+};
 
 /// The most wants in one call.
 const MAX_ASKS: usize = 100;
@@ -43,36 +48,58 @@ fn commands(link: &Link, items: impl IntoIterator<Item = Item>) -> Vec<Command> 
         .collect()
 }
 
+/// Whether the hub may still await a file. A drop would delete that.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Uploads {
+    #[default]
+    Unknown,
+    /// As of the last answer.
+    Awaited(Option<FileOffset>),
+}
+
+/// The next item of a drop, if it can take one.
+fn drop_step(view: &View<'_>, id: ConversationId, uploads: Uploads) -> Result<Option<Item>, Fault> {
+    if uploads == Uploads::Awaited(None) || !view.has_files(&id)? {
+        return Ok(Some(Item::Purge(id)));
+    }
+    Ok((!id.is_derived() && view.member_count(&id)? > 0).then_some(Item::Dismiss(id)))
+}
+
 /// The next step; `None` unless this cluster is a site.
-pub fn step(view: &View<'_>, known: Known, now_ms: u64) -> Result<Option<Step>, Fault> {
+pub fn step(
+    view: &View<'_>,
+    (known, uploads): (Known, Uploads),
+    now_ms: u64,
+) -> Result<Option<Step>, Fault> {
     let Some(link) = view.link_to_hub()? else { return Ok(None) };
+    let caught_up = match known {
+        Known::CaughtUp(step, moment) if step == link.step => Some(moment),
+        _ => None,
+    };
     let (mut asks, mut drops) = (Vec::new(), Vec::new());
     for want in view.wants(MAX_ASKS)? {
-        let (holding, id) = match &want {
+        let mut ask = Ask { want, holding: None, id: None, covered: None };
+        match &ask.want {
             Want::Drop(id) => {
-                drops.push(Item::Purge(id.clone()));
+                drops.extend(drop_step(view, id.clone(), uploads)?);
                 continue;
             }
-            Want::Fill(id, _) => (view.holding(id)?, None),
+            Want::Fill(id, _) => ask.holding = view.holding(id)?,
             Want::Message(id, seq) | Want::Past(id, seq) => {
-                (None, view.message_id((id, &link.name), *seq)?)
+                ask.id = view.message_id((id, &link.name), *seq)?;
             }
-            _ => (None, None),
-        };
-        asks.push(Ask { want, holding, id });
+            // Until then the site may not know where the hub has put its messages.
+            Want::Read(..) if caught_up.is_none() => continue,
+            Want::Read(id, _, seq) => ask.covered = view.covered_at_hub(id, *seq)?,
+            _ => {}
+        }
+        asks.push(ask);
     }
     if !drops.is_empty() {
         return Ok(Some(Step::Apply(commands(&link, drops))));
     }
     let unconfirmed = link.written.count - link.confirmed.count;
-    let settled = match known {
-        Known::CaughtUp(step, moment)
-            if step == link.step && unconfirmed == 0 && asks.is_empty() =>
-        {
-            Some(moment)
-        }
-        _ => None,
-    };
+    let settled = caught_up.filter(|_| unconfirmed == 0 && asks.is_empty());
     let mode = match settled {
         _ if link.trouble == Some(Trouble::Diverged) => Mode::Stopped,
         _ if link.confirmed.count < link.replays_to => Mode::Replay,
@@ -90,11 +117,30 @@ pub fn step(view: &View<'_>, known: Known, now_ms: u64) -> Result<Option<Step>, 
         history: link.history,
         cursor: link.cursor,
         roster: link.roster,
-        accounts: link.accounts,
+        erasures: link.erasures,
         settled,
         asks,
+        awaited: if let Uploads::Awaited(awaited) = uploads { awaited } else { None },
+        upload: None,
+        download: None,
     };
     Ok(Some(Step::Call(Box::new(Outgoing { call, link }))))
+}
+
+/// What asks for the next bytes of a file; `None` if its message is gone.
+pub fn download(
+    view: &View<'_>,
+    (link, due): (&Link, Due),
+    max_bytes: u32,
+) -> Result<Option<Download>, Fault> {
+    let shown_by = match due.holder {
+        Holder::Message(id, seq) => {
+            view.message_id((&id, &link.name), seq)?.map(|message| ShownBy::Message(id, message))
+        }
+        Holder::Conversation(id) => Some(ShownBy::Conversation(id)),
+        Holder::Profile(user) => Some(ShownBy::Profile(user)),
+    };
+    Ok(shown_by.map(|shown_by| Download { at: (due.id, due.received), max_bytes, shown_by }))
 }
 
 /// The commands for an answer, and what is known once they are committed. An answer that another has overtaken has none.
@@ -110,7 +156,7 @@ pub fn receive(
     let (mut items, mut caught_up) = (Vec::new(), None);
     let trouble = match answer {
         Err(trouble) => Some(trouble),
-        Ok(Answer { position, outcomes, items: state, moment }) => {
+        Ok(Answer { position, outcomes, items: state, moment, .. }) => {
             let continues = view.has_position(&link, position)?;
             let last_outcome = outcomes.get(MAX_LISTED - 1).map(|(number, _)| *number);
             let confirmed = last_outcome.unwrap_or(u64::MAX).min(position.count);
@@ -146,5 +192,5 @@ pub fn receive(
 }
 
 fn is_about_access(item: &Item) -> bool {
-    matches!(item, Item::Roster(_) | Item::Account(..) | Item::AccountsAfter(_))
+    matches!(item, Item::Roster(_) | Item::Erasure(..) | Item::ErasuresAfter(_))
 }

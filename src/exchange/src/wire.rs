@@ -2,10 +2,13 @@
 
 use std::io::{Read as _, Write as _};
 
+use bytes::Bytes;
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use roost_storage::codec;
+use roost_storage::files::FileId;
+use roost_storage::model::{ConversationId, UserId};
 use roost_storage::sites::{Holding, Item, MessageId, Moment, Outcome, Position, Request, Want};
 use roost_storage::store::Mark;
 use serde::de::DeserializeOwned;
@@ -33,11 +36,44 @@ pub struct Call {
     pub history: Option<Mark>,
     pub cursor: Option<u64>,
     pub roster: u64,
-    pub accounts: Option<u64>,
+    pub erasures: Option<u64>,
     /// The moment of the last answer, if the site has applied all of it and has nothing to send.
     pub settled: Option<Moment>,
-    /// With any of these, the answer does not continue the feed.
+    /// With any of these other than read positions, the answer does not continue the feed.
     pub asks: Vec<Ask>,
+    /// What the last answer has named as `awaited`. A call stops waiting once that is outdated.
+    pub awaited: Option<FileOffset>,
+    /// Its next bytes.
+    pub upload: Option<Chunk>,
+    pub download: Option<Download>,
+}
+
+/// A file, and how many of its bytes the receiver has.
+pub type FileOffset = (FileId, u64);
+
+/// The next bytes of a file, or why there are none.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Chunk {
+    Bytes(Bytes),
+    /// They are still on their way from another site.
+    Later,
+    Never,
+}
+
+/// Asks for the next bytes of a file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Download {
+    pub at: FileOffset,
+    pub max_bytes: u32,
+    pub shown_by: ShownBy,
+}
+
+/// Where the site's people see a file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShownBy {
+    Message(ConversationId, MessageId),
+    Conversation(ConversationId),
+    Profile(UserId),
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +96,8 @@ pub struct Ask {
     pub holding: Option<Holding>,
     /// For a message.
     pub id: Option<MessageId>,
+    /// For a read position: the hub's messages that it covers, which are those after the first up to the second.
+    pub covered: Option<(u64, u64)>,
 }
 
 /// From a hub to a site. A paused site gets `None` in its place.
@@ -72,6 +110,10 @@ pub struct Answer {
     pub items: Vec<Item>,
     /// Set if the site has all that happened before it, once it has applied the items.
     pub moment: Option<Moment>,
+    /// The smallest file whose bytes the site has yet to send.
+    pub awaited: Option<FileOffset>,
+    /// For the call's download, unless text is still waiting.
+    pub download: Option<Chunk>,
 }
 
 impl Answer {

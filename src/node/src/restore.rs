@@ -19,10 +19,12 @@ use roost_service::signers::valid_in as valid_token_keys;
 use roost_storage::command::Command;
 use roost_storage::files::FileId;
 use roost_storage::files::bucket::{BucketCommand, Destination};
+use roost_storage::files::{FileRecord, Keeping};
 use roost_storage::fs::Disk;
 use roost_storage::limits::MAX_SKIPPED_IDS;
 use roost_storage::log::{Log, LogOptions};
 use roost_storage::model::LogPosition;
+use roost_storage::model::UserId;
 use roost_storage::parts::{self, Parts};
 use roost_storage::store::{Counts, Store};
 use roost_storage::version;
@@ -169,7 +171,11 @@ fn build(
     // A backup may lack parts of an upload that was in progress. The client restarts it.
     for id in missing_files.clone() {
         let unfinished = store.view(|view| view.file(id))?.filter(|it| !it.is_complete());
-        if let Some(owner) = unfinished.and_then(|record| record.owner) {
+        // A site's copy of a file has no owner. Its link restarts it.
+        let is_awaited = |it: &FileRecord| matches!(it.keeping, Keeping::Held(_));
+        if let Some(owner) =
+            unfinished.and_then(|it| is_awaited(&it).then(UserId::feed).or(it.owner))
+        {
             commands.push(Command::CancelFile { owner, id });
             missing_files.remove(&id);
             files -= 1;

@@ -3,20 +3,28 @@
 use roost_api::filter::FilterKind;
 use roost_api::sites::SiteErasure;
 use roost_protocol as protocol;
+use roost_protocol::limits::{MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use roost_protocol::{
-    CompactString, CreateConversation, Edit, ErrorBody, React, SendMessage, SiteProgress, Target,
-    build,
+    AddMembers, ChangeConversation, CompactString, CreateConversation, Edit, ErrorBody, Profile,
+    React, SendMessage, SetRelation, SiteProgress, Target, build,
 };
 use roost_storage::Fault;
 use roost_storage::conversations::ConversationKind;
 use roost_storage::messages::Tone;
 use roost_storage::model::{SiteId, UserId};
-use roost_storage::sites::{Action, MessageId, NewGroup, Outcome, Request, Site, SiteState, Text};
+use roost_storage::relations::RelationUpdate;
+use roost_storage::sites::{
+    Action, Change, MessageId, NewGroup, Outcome, Request, Site, SiteState, Text,
+};
 use roost_storage::store::View;
 
+use crate::errors::bad_request;
+use crate::files::attachment_out;
 use crate::filter::question::Content;
 use crate::filter::{self, Author, Rewrite};
+use crate::limits::{check_data, check_text};
 use crate::policies::{self, Policy, Whom};
+use crate::profiles::stored::{decode_profile, encode_profile};
 use crate::settings::active::Active;
 use crate::{Core, Service};
 
@@ -43,7 +51,12 @@ impl ProfileReaders {
     }
 
     pub fn admit(self, view: &View<'_>, reader: &UserId, owner: &UserId) -> Result<bool, Fault> {
-        policies::may_read_profile(view, self.0, reader, owner)
+        policies::may_read_profile(
+            view,
+            policies::audience_of(view, reader, self.0)?,
+            reader,
+            owner,
+        )
     }
 }
 
@@ -107,6 +120,13 @@ async fn check(
         Err(_) if has_earlier => Err(Stop::AfterEarlier),
         result => Ok(result.map(drop)?),
     };
+    if !action.files().is_empty() {
+        // The quota counts the files of the earlier requests once those are applied.
+        if has_earlier {
+            return Err(Stop::AfterEarlier);
+        }
+        service.check_announced(user, action.files())?;
+    }
     let (kind, content): (_, Box<dyn Content + Send>) = match action {
         Action::Nothing | Action::Recall(_) | Action::Erased(_) => return Ok(None),
         Action::Send { peer, content, .. } => {
@@ -124,7 +144,8 @@ async fn check(
             send.silent = content.tone == Tone::Silent;
             send.reply_to = seq_of(content.reply_to.as_ref())?;
             send.thread = seq_of(content.thread.as_ref())?;
-            (FilterKind::Message, Box::new(send))
+            let files = content.files.iter().map(|it| attachment_out(&it.file)).collect();
+            (FilterKind::Message, Box::new(WithFiles(send, files)))
         }
         Action::Edit(message, Text { body, data, .. }) => {
             let seq = seq_of(Some(message))?.unwrap_or(0);
@@ -141,12 +162,63 @@ async fn check(
             authorize(Policy::Creation(&creation)).await?;
             (FilterKind::Conversation, Box::new(creation))
         }
+        Action::Change(change) => match &**change {
+            Change::Add(users) => {
+                let members = users.iter().map(|user| user.as_str().into()).collect();
+                authorize(Policy::Add(&build!(AddMembers { conversation, members }))).await?;
+                return Ok(None);
+            }
+            Change::Describe { name, picture, data, .. } => {
+                let (name, picture, data) = (name.clone(), picture.clone(), data.clone());
+                let change = build!(ChangeConversation { conversation, name, picture, data });
+                (FilterKind::Conversation, Box::new(change))
+            }
+            Change::Profile(stored, _) => {
+                let profile = stored.as_deref().map(profile_of).transpose()?.unwrap_or_default();
+                authorize(Policy::Profiles(&profile)).await?;
+                (FilterKind::Profile, Box::new(profile))
+            }
+            Change::Relate(other, RelationUpdate { contact, text, .. }) => {
+                let (user, contact, text) = (other.as_str().into(), *contact, text.clone());
+                let relation = build!(SetRelation { user, contact, text });
+                authorize(Policy::Relation(&relation)).await?;
+                (FilterKind::Relation, Box::new(relation))
+            }
+            _ => return Ok(None),
+        },
     };
     let content: (_, &dyn Content) = (kind, &*content);
     match filter::applicable(settings, Some(Author::User), Some(content)) {
         Some(filter) => Ok(filter::ask(service, filter, user, content).await?),
         None => Ok(None),
     }
+}
+
+/// A send whose files the hub has no records of yet.
+struct WithFiles(SendMessage, Vec<protocol::Attachment>);
+
+impl Content for WithFiles {
+    fn is_visible(&self) -> bool {
+        self.0.is_visible() || !self.1.is_empty()
+    }
+
+    fn filter_payload(&self) -> serde_json::Value {
+        self.0.filter_payload()
+    }
+
+    fn announced_files(&self) -> &[protocol::Attachment] {
+        &self.1
+    }
+}
+
+/// A site's stored profile, if a request could have set it.
+fn profile_of(stored: &[u8]) -> Result<Profile, ErrorBody> {
+    let profile = decode_profile(stored).filter(|it| encode_profile(it) == stored);
+    let profile = profile.ok_or_else(|| bad_request("the profile is malformed"))?;
+    check_text("name", profile.name.as_deref(), MAX_NAME_BYTES)?;
+    check_text("picture", profile.picture.as_deref(), MAX_PICTURE_BYTES)?;
+    check_data(&profile.data)?;
+    Ok(profile)
 }
 
 fn creation(
@@ -206,7 +278,7 @@ pub(crate) fn erasure(
     let mut all = Vec::new();
     for (name, Site { state, settled, contact, .. }) in with_copies(view)? {
         let is_behind =
-            contact.cursor < events || !view.account_changes(contact.accounts)?.is_empty();
+            contact.cursor < events || !view.erasures_after(contact.erasures)?.is_empty();
         all.push(SiteErasure {
             name: name.to_string(),
             heard_before_ms: settled.at_ms,

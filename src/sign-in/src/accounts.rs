@@ -66,6 +66,11 @@ async fn user_of(
             accounts.into_iter().find_map(|it| view.bound_user(it).transpose()).transpose()
         })
     };
+    // A site knows its people by the accounts that they have at its hub.
+    let at_hub = service.reads.view(|view| view.hub_bindings()).await?;
+    if let Some((user, _)) = at_hub.iter().find(|(_, it)| accounts.contains(it)) {
+        return Ok(user.clone());
+    }
     if let Some(user) = bound().await? {
         return Ok(user);
     }
@@ -96,6 +101,11 @@ async fn user_of(
         )
         .because(Reason::UserTaken)
     };
+    if service.reads.read_inline(|view| view.is_stranger(&user))? {
+        return Err(taken(
+            "which does not belong to this site; `roost site add` at the hub changes that",
+        ));
+    }
     if let Some(problem) = standing.obstacle {
         return Err(taken(problem));
     }
@@ -106,7 +116,9 @@ async fn user_of(
         || standing.is_imported
         || standing.record.is_released
         || is_bearer && standing.predates_bindings;
+    let is_taken_at_hub = !standing.record.is_released && at_hub.iter().any(|(it, _)| *it == user);
     let problem = binding::obstacle((&user, &standing), is_bearer, service.unix_ms())
+        .or(is_taken_at_hub.then_some("which somebody else has at the hub"))
         .or((standing.is_in_use && !is_meant).then_some("which is in use"))
         .or(is_ambiguous.then_some("which is one of several such users"));
     if problem.is_none() {
@@ -153,7 +165,8 @@ pub(super) async fn sign_in(
         device => session::for_console(service, user.clone(), device, now_ms).await?,
     };
     follow_name(service, &user, &claims).await?;
-    if returned.page == WebPage::Chat {
+    // A site's groups are its hub's.
+    if returned.page == WebPage::Chat && !service.is_site()? {
         newcomer::join_groups(service, &user, &stored.settings.join).await;
     }
     Ok(SignedIn { credentials_not_asked, ..signed_in })

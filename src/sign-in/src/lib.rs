@@ -60,6 +60,8 @@ pub struct SignIn {
     shares: Arc<Shares>,
     /// The way to send the client secret that the provider took last.
     secret_form: AtomicUsize,
+    /// At a site: when the provider was last probed, and whether it was unreachable.
+    provider_probe: tokio::sync::Mutex<Option<(tokio::time::Instant, bool)>>,
 }
 
 impl SignIn {
@@ -72,6 +74,7 @@ impl SignIn {
             provider_calls,
             shares: Shares::fixed(),
             secret_form: 0.into(),
+            provider_probe: None.into(),
         })
     }
 }

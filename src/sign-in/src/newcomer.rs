@@ -109,9 +109,7 @@ pub(super) async fn set_name(service: &SignIn, user: &UserId, name: &str) -> Res
         .find_map(|end| name.get(..end))
         .unwrap_or_default();
     // A site's names are its hub's.
-    if profile.name.replace(name.into()).as_deref() != Some(name)
-        && !service.reads.read_inline(|view| view.is_site())?
-    {
+    if profile.name.replace(name.into()).as_deref() != Some(name) && !service.is_site()? {
         service.as_user(user.clone(), profile).await?;
     }
     Ok(())

@@ -13,7 +13,7 @@ use roost_config::auth::{ExpectedIdToken, verify_id_token, verify_userinfo};
 use roost_outbound::{Client, Profile, get, post};
 use roost_protocol::{ErrorBody, ErrorCode, Reason};
 use serde_json::{Map, Value};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use url::{Url, form_urlencoded};
 
 use super::claims::Claims;
@@ -28,6 +28,8 @@ use crate::needs::requests::shares::Sender;
 
 /// How long all calls of one sign-in may take, which leaves time to respond.
 const TIMEOUT: Duration = Duration::from_secs(8);
+/// The least time between two calls that only ask whether the provider responds.
+const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest response of a provider. It holds some thousand groups.
 const MAX_RESPONSE_BYTES: usize = 512 * 1024;
 
@@ -48,6 +50,23 @@ pub(super) struct Return<'a> {
 pub(super) fn client(service: &SignIn) -> Result<Client, ErrorBody> {
     let profile = Profile::own(outbound::receivers(&service.options), TIMEOUT / 2);
     Client::new(service.network(), profile).map_err(|why| error(ErrorCode::Internal, why))
+}
+
+/// Whether the provider's keys cannot be read now. A finding lasts a while, so renewals cause few calls.
+pub(super) async fn is_unreachable(
+    service: &SignIn,
+    endpoints: &Endpoints,
+) -> Result<bool, ErrorBody> {
+    let mut last = service.provider_probe.lock().await;
+    if let Some((_, is_unreachable)) = last.filter(|(at, _)| at.elapsed() < PROBE_INTERVAL) {
+        return Ok(is_unreachable);
+    }
+    // Whatever answers in the provider's place, such as a ship's portal, signs nobody in.
+    let keys =
+        call(&client(service)?, "jwks_uri", get(&endpoints.keys)).await.and_then(Reply::successful);
+    let is_unreachable = !keys.is_ok_and(|keys| serde_json::from_slice::<Value>(&keys).is_ok());
+    *last = Some((Instant::now(), is_unreachable));
+    Ok(is_unreachable)
 }
 
 /// The provider that signs people in to a page.

@@ -9,7 +9,8 @@ use roost_storage::command::Command;
 use roost_storage::devices::DeviceKind;
 use roost_storage::model::{DeviceId, UserId};
 
-use super::settings::DEFAULT_SESSION_S;
+use super::oidc;
+use super::settings::{self, DEFAULT_SESSION_S};
 use super::{binding, refuse};
 use crate::SignIn;
 use crate::needs::Authenticated;
@@ -20,6 +21,7 @@ use crate::needs::devices::device_kind_out;
 use crate::needs::errors::error;
 use crate::needs::notifications;
 use crate::needs::signers;
+use roost_api::pages::WebPage;
 
 /// How long an invited device stays signed in without being used, in milliseconds.
 pub(super) const INVITED_SESSION_MS: u64 = MAX_TOKEN_TTL_S * 1_000;
@@ -112,6 +114,7 @@ impl Session {
             token,
             expires_at_ms: (now_ms / 1_000 + ttl_s) * 1_000,
             renewable: *method == SignInMethod::Invitation,
+            renewable_offline: *method == SignInMethod::Provider && service.is_site()?,
             credentials_not_asked: false,
         })
     }
@@ -152,19 +155,29 @@ pub(super) fn person(by: &Authenticated) -> Result<(SignInMethod, &DeviceId), Er
 }
 
 impl SignIn {
-    /// A later token for an invited device.
+    /// How long a provider's sign-in is renewed for, in milliseconds: only at a site, and while nobody can sign in again.
+    async fn offline_session_ms(&self) -> Result<u64, ErrorBody> {
+        let stored = settings::fresh(self).await?.filter(|_| self.is_site().unwrap_or(false));
+        if let Ok((_, provider, endpoints)) = oidc::provider_of(stored.as_ref(), WebPage::Chat)
+            && oidc::is_unreachable(self, endpoints).await?
+        {
+            return Ok(provider.session_s.unwrap_or(DEFAULT_SESSION_S) * 1_000);
+        }
+        Err(error(ErrorCode::Forbidden, "a provider's sign-in is renewed by signing in again"))
+    }
+
+    /// A later token for an invited device, or at a site whose provider is unreachable.
     pub async fn renew_sign_in(&self, by: &Authenticated) -> Result<SignedIn, ErrorBody> {
-        let (method @ SignInMethod::Invitation, device) = person(by)? else {
-            return Err(error(
-                ErrorCode::Forbidden,
-                "a provider's sign-in is renewed by signing in again",
-            ));
+        let (method, device) = person(by)?;
+        let session_ms = match method {
+            SignInMethod::Invitation => INVITED_SESSION_MS,
+            _ => self.offline_session_ms().await?,
         };
         let now_ms = self.unix_ms();
         self.read_barrier().await?;
         by.check_for_change(self)?;
         let (user, provenance) = (by.user.clone(), by.provenance(now_ms));
-        let expires_at_ms = now_ms + INVITED_SESSION_MS;
+        let expires_at_ms = now_ms + session_ms;
         Session { user, device: device.clone(), method, provenance, expires_at_ms }
             .sign(self, now_ms)
             .await

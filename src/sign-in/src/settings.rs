@@ -178,7 +178,7 @@ pub(super) fn advice_for(service: &SignIn, url: &str) -> Result<Vec<String>, Err
         format!("{url} has no TLS, so others on the network can read messages and take over sign-ins, and browsers show no notifications")
     });
     let is_off = active::load(service)?.policies.directory != Directory::Anyone;
-    let place = if service.reads.read_inline(|view| view.is_site())? { " at the hub" } else { "" };
+    let place = if service.is_site()? { " at the hub" } else { "" };
     let directory = format!(
         "people cannot find each other by name until you run `roost policy directory=anyone`{place}"
     );
@@ -237,6 +237,10 @@ fn check_provider(provider: &mut SignInProvider) -> Result<(), ErrorBody> {
 }
 
 impl SignIn {
+    pub(super) fn is_site(&self) -> Result<bool, ErrorBody> {
+        self.reads.read_inline(|view| view.is_site())
+    }
+
     /// Whether a browser's origin is the configured address. A page from there fails over to the nodes' own addresses.
     pub fn is_sign_in_origin(&self, origin: &[u8]) -> bool {
         let settings = self.settings().get();
@@ -272,6 +276,9 @@ impl SignIn {
         }
         let mut endpoints = None;
         if let Some(provider) = &mut settings.provider {
+            if self.is_site()? {
+                provider.session_s.get_or_insert(MAX_TOKEN_TTL_S);
+            }
             check_provider(provider)?;
             endpoints = Some(discover(self, provider).await?);
             if admits_all(provider)

@@ -9,7 +9,7 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 use roost_storage::model::{SiteId, UserId};
 use roost_storage::retention::Retention;
-use roost_storage::sites::{MAX_LISTED, MAX_SITE_PEOPLE, Place, Site, SiteChange, SiteState};
+use roost_storage::sites::{MAX_LISTED, MAX_SITE_PEOPLE, Place, Site, SiteChange};
 
 use crate::Sites;
 use crate::needs::Admin;
@@ -100,16 +100,11 @@ impl Sites {
         people: SitePeople,
     ) -> Result<SiteCopy, ErrorBody> {
         let (site, users) = (site_id(name)?, user_ids(&people.users)?);
-        let Some(known) = self.fresh(&site).await? else {
+        if self.fresh(&site).await?.is_none() {
             return Err(error(
                 ErrorCode::NotFound,
                 "site not found; run this at the hub, where `roost site status` lists the sites",
             ));
-        };
-        if known.state == SiteState::Revoked {
-            return Err(bad_request(format!(
-                "this site is revoked; run `roost site invite {site}` first"
-            )));
         }
         let (of, new, now_ms) = (site.clone(), users.clone(), self.now_ms());
         let estimate = self.core.reads.view(move |view| {

@@ -59,7 +59,7 @@ fn unknown() -> ErrorBody {
     error(ErrorCode::Unauthorized, "the hub does not accept this site's credential")
 }
 
-struct Policy(ProfileReaders);
+pub(crate) struct Policy(pub(crate) ProfileReaders);
 
 impl Profiles for Policy {
     fn are_public(&self) -> bool {
@@ -163,6 +163,15 @@ impl Sites {
             let _turn = line.turn.lock().await;
             self.relay(caller, &mut call).await?;
         }
+        if let Some((at, chunk)) = call.awaited.zip(call.upload.take()) {
+            let _turn = line.turn.lock().await;
+            self.take_upload(caller, at, chunk).await;
+        }
+        if call.asks.iter().any(|ask| ask.covered.is_some()) {
+            let (_turn, name, told) = (line.turn.lock().await, caller.name.clone(), call.clone());
+            let reads = self.core.reads.view(move |view| hub::reads(view, &name, &told, called_ms));
+            self.commit_all(reads.await?).await?;
+        }
         // The progress over events of no concern, so that they are read once.
         let (mut passed, mut cursor) = (Vec::new(), call.cursor);
         let recorded = called + Duration::from_millis(RECORD_INTERVAL_MS);
@@ -182,7 +191,12 @@ impl Sites {
                 || is_over
                 || answer.has_news()
                 || answer.position != call.after
+                || answer.awaited != call.awaited
             {
+                if let Some(download) = call.download.filter(|_| answer.moment.is_some()) {
+                    let _turn = line.turn.lock().await;
+                    answer.download = Some(self.supply(caller, download).await?);
+                }
                 answer.items.splice(..0, passed);
                 return Ok(answer);
             }

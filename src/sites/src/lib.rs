@@ -9,6 +9,7 @@
 //! | `transport` | site | carries calls over HTTPS |
 //! | `join` | site | makes this cluster a site |
 //! | `link` | site | the leader's job, which makes the calls |
+//! | `files` | both | moves the bytes of files, once no text waits |
 //! | `status`, `warnings` | both | what an operator is told |
 
 mod needs;
@@ -19,6 +20,7 @@ mod relay;
 mod transport;
 mod join;
 mod link;
+mod files;
 mod status;
 mod warnings;
 

@@ -10,8 +10,9 @@ use roost_exchange::{Answer, Mode, wire};
 use roost_outbound::Backoff;
 use roost_protocol::ErrorBody;
 use roost_storage::sites::{Link, Trouble};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use crate::files::Transfers;
 use crate::transport::{Failure, Https, Transport};
 use crate::{MAX_WAIT, Sites, wait_of};
 
@@ -23,6 +24,9 @@ const REVOKED_PAUSE: Duration = Duration::from_secs(60);
 /// The most time that a page of requests gets beyond the usual, on a very slow link.
 const MAX_EXTRA_TIME: Duration = Duration::from_secs(240);
 
+/// The least time that a call waits before a read position or a download ends it, so that several go together.
+const MIN_WAIT: Duration = Duration::from_secs(1);
+
 /// What the job remembers between calls.
 #[derive(Default)]
 struct State {
@@ -31,6 +35,7 @@ struct State {
     failures: u32,
     /// For a call with requests. A buffer that drains slowly looks like a stall.
     extra_time: Duration,
+    transfers: Transfers,
 }
 
 impl Sites {
@@ -80,6 +85,7 @@ impl Sites {
             }
             if result.is_err() {
                 (state.known, state.failures) = (Known::Nothing, state.failures + 1);
+                state.transfers.start_over();
             }
             let link = self.link().ok().flatten();
             let pause = match link.as_ref().and_then(|link| link.trouble) {
@@ -99,25 +105,49 @@ impl Sites {
     }
 
     async fn round(&self, state: &mut State) -> Result<(), String> {
-        let (known, now_ms) = (state.known, self.now_ms());
+        let (known, now_ms) = ((state.known, state.transfers.uploads), self.now_ms());
         let step = self.core.reads.view(move |view| site::step(view, known, now_ms));
         match step.await.map_err(|why| why.message)? {
             None => jobs::idle(self.until(|link| link.is_some())).await,
             Some(Step::Apply(commands)) => {
                 self.commit_all(commands).await.map_err(|why| why.message)?;
             }
-            Some(Step::Call(outgoing)) => {
+            Some(Step::Call(mut outgoing)) => {
+                self.add_transfers(&mut outgoing, &mut state.transfers)
+                    .await
+                    .map_err(|why| why.message)?;
+                let started = Instant::now();
                 let Some(answer) = jobs::idle(self.call(&outgoing, state)).await else {
                     return Ok(());
                 };
-                let answer = answer.map_err(|why| why.to_string())?;
+                let mut answer = answer.map_err(|why| why.to_string())?;
+                if let Ok(Answer { awaited, download, .. }) = &mut answer {
+                    let (sent, files) =
+                        ((&*outgoing, started.elapsed()), (*awaited, download.take()));
+                    self.finish_transfers(sent, files, &mut state.transfers).await;
+                }
                 self.receive(*outgoing, answer, state).await.map_err(|why| why.message)?;
             }
         }
         Ok(())
     }
 
-    /// `None` if a local write has ended the wait.
+    /// Returns once the site has something to say.
+    async fn until_news(&self, link: &Link, transfers: &Transfers) {
+        let more_to_move = async {
+            sleep(MIN_WAIT).await;
+            self.until(|_| self.has_more_to_move(transfers)).await;
+        };
+        let retry = transfers.next_retry().unwrap_or_else(|| Instant::now() + 2 * MAX_WAIT);
+        tokio::select! {
+            biased;
+            () = self.until(|now| now != Some(link)) => {}
+            () = more_to_move => {}
+            () = sleep_until(retry) => {}
+        }
+    }
+
+    /// `None` if the site has ended the wait.
     async fn call(
         &self,
         Outgoing { call, link }: &Outgoing,
@@ -125,7 +155,7 @@ impl Sites {
     ) -> Option<Result<Result<Answer, Trouble>, Failure>> {
         let extra_time = match call.mode {
             Mode::Wait => wait_of(link.warn_after_ms),
-            _ if call.requests.is_empty() => Duration::ZERO,
+            _ if call.requests.is_empty() && call.upload.is_none() => Duration::ZERO,
             _ => state.extra_time,
         };
         let started = Instant::now();
@@ -133,7 +163,7 @@ impl Sites {
         let result = tokio::select! {
             biased;
             result = sent => result,
-            () = self.until(|now| now != Some(link)), if call.mode == Mode::Wait => return None,
+            () = self.until_news(link, &state.transfers), if call.mode == Mode::Wait => return None,
         };
         if !call.requests.is_empty() && matches!(result, Ok(_) | Err(Failure::Stall)) {
             state.extra_time = MAX_EXTRA_TIME.min(started.elapsed());

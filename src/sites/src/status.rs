@@ -42,7 +42,7 @@ fn of_site(view: &View<'_>, name: &SiteId, site: &Site) -> Result<SiteStatus, Fa
     let events = view.queue_bounds(&UserId::feed())?.tail;
     let is_access_pending = is_linked
         && (view.roster(name)?.hash() != contact.roster
-            || !view.account_changes(contact.accounts)?.is_empty());
+            || !view.erasures_after(contact.erasures)?.is_empty());
     let (unsent, age_ms) = contact.backlog;
     Ok(SiteStatus {
         name: name.to_string(),
@@ -55,6 +55,7 @@ fn of_site(view: &View<'_>, name: &SiteId, site: &Site) -> Result<SiteStatus, Fa
         current_to_ms: Some(site.settled.at_ms).filter(|ms| *ms > 0),
         is_access_pending,
         refused: site.refused,
+        waiting_files: view.files_due_from(name, MAX_LISTED)?.0.len() as u64,
         version: Some(contact.version).filter(|version| *version > 0),
         skew_ms: (contact.version > 0).then_some(contact.skew_ms),
         ..SiteStatus::default()
@@ -78,6 +79,7 @@ fn of_link(view: &View<'_>, link: &Link) -> Result<SiteStatus, Fault> {
         incoming: view.count_wants()? as u64,
         refused: view.refused_writes(0)?.len() as u64,
         skipped: link.skipped,
+        waiting_files: view.files_due_from(&SiteId::hub(), MAX_LISTED)?.0.len() as u64,
         ..SiteStatus::default()
     })
 }
@@ -107,16 +109,27 @@ fn recorded(view: &View<'_>) -> Result<Recorded, Fault> {
 fn refused_out(refused: Refused) -> RefusedWrite {
     let Refused { user, conversation, action, written_at_ms, refused_at_ms, reason, text, .. } =
         refused;
+    let conversation = action.is_in_conversation().then(|| conversation.to_string());
     let action = match action {
         RefusedAction::Send => "send",
         RefusedAction::Edit => "edit",
         RefusedAction::Recall => "recall",
         RefusedAction::React => "react",
         RefusedAction::Create => "create",
+        RefusedAction::Add => "add",
+        RefusedAction::Remove => "remove",
+        RefusedAction::Leave => "leave",
+        RefusedAction::Join => "join",
+        RefusedAction::Describe => "change",
+        RefusedAction::Pin => "pin",
+        RefusedAction::Profile => "profile",
+        RefusedAction::Relate => "relation",
+        RefusedAction::Report => "report",
+        RefusedAction::RemoveFile => "delete_file",
     };
     RefusedWrite {
         user: user.to_string(),
-        conversation: conversation.to_string(),
+        conversation,
         action: action.to_owned(),
         written_at_ms,
         refused_at_ms,

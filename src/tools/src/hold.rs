@@ -121,7 +121,7 @@ impl Subject {
 fn name_missed_sites(Holds { missed_sites, .. }: &Holds) {
     if !missed_sites.is_empty() {
         note!(
-            "holds do not reach these sites, so what is edited or recalled there before it arrives here is not kept: {}",
+            "these sites have not yet heard of the newest hold, and until then do not keep what is edited or recalled before it arrives here: {}",
             text(&missed_sites.join(", "))
         );
     }

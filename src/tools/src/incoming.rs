@@ -21,6 +21,9 @@ pub(crate) enum Incoming {
         /// The name that it posts under
         #[arg(long, value_name = "TEXT")]
         name: String,
+        /// At a site: the member as whom it posts, marked as a bot
+        #[arg(long = "as", value_name = "USER")]
+        user: Option<String>,
         #[command(flatten)]
         target: Target,
     },
@@ -42,8 +45,9 @@ fn conversation_of(hook: &IncomingWebhook) -> String {
 impl Incoming {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Create { conversation, name, target } => {
-                let request = NewIncomingWebhook { conversation: conversation.to_string(), name };
+            Self::Create { conversation, name, user, target } => {
+                let request =
+                    NewIncomingWebhook { conversation: conversation.to_string(), name, user };
                 let made =
                     target.api()?.submit(Method::POST, INCOMING_WEBHOOKS_PATH, &request).await;
                 let made: IncomingWebhook =

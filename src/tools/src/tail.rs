@@ -18,7 +18,6 @@ use roost_client::{
 };
 use roost_storage::messages::NOTICE_TYPE;
 use roost_storage::model::DeviceId;
-use roost_storage::sites::FILES_KEY;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
 
@@ -437,9 +436,6 @@ fn body(message: &Message) -> String {
         .files
         .iter()
         .map(|it| format!("[file {} {}, {} bytes]", name(&it.id), name(&it.name), it.size));
-    let at_hub = message.data.get(FILES_KEY).filter(|_| message.origin.is_some());
-    let at_hub = at_hub.into_iter().flat_map(|names| names.lines());
-    let files = files.chain(at_hub.map(|file| format!("[file {}, at the hub]", name(file))));
     let marks = [
         message.thread.map(|root| format!("[in thread {root}]")),
         (message.reply_count > 0).then(|| format!("[replies: {}]", message.reply_count)),

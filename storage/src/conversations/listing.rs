@@ -27,6 +27,7 @@ pub(crate) fn update(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> 
         && tx.conversation(id)?.is_some_and(|it| it.terms.is_open == Some(true));
     if is_listed || tx.metadata_at(&key(id))?.is_some() {
         metadata::put_value(tx, key(id), is_listed.then_some(&()))?;
+        crate::sites::registry::record_listing(tx)?;
         tx.write(|to| to.emit(Effect::Listed { conversation: id.clone() }));
     }
     Ok(())
@@ -48,7 +49,8 @@ pub(crate) fn may_read(
     Ok(store.membership(user, id)?.is_some()
         || is_listed_for(store, user, id)?
             && store.conversation(id)?.is_some_and(|it| it.terms.hides_past != Some(true))
-            && store.former_member_cleared_to(id, user)? == 0)
+            && store.former_member_cleared_to(id, user)? == 0
+            && !crate::sites::is_only_listed(store, id)?)
 }
 
 impl View<'_> {

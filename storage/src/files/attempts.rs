@@ -63,7 +63,7 @@ pub(super) fn renew(tx: &mut Tx<'_>, id: FileId, attempt: u64) -> Result<Reply, 
     if !tx.details(id)?.admits(attempt) {
         return Err(Rejection::Changed.into());
     }
-    progress(tx, record)
+    Ok(progress(tx, record)?)
 }
 
 pub(super) fn abandon(tx: &mut Tx<'_>, id: FileId, attempt: u64) -> Result<Reply, Refusal> {

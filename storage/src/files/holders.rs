@@ -47,7 +47,7 @@ pub(super) fn require_attachable(
     if !is_allowed {
         return Err(no_file().into());
     }
-    if !record.is_complete() {
+    if !record.is_complete() && !super::awaited::is_awaited(tx, &record)? {
         return Err(Rejection::BadRequest(format!("the upload of file {id} is incomplete")).into());
     }
     Ok(record.upload.file)
@@ -164,7 +164,11 @@ pub(crate) fn hold_all(
     }
     files.attached().iter().try_for_each(|file| {
         hold(tx, file.id)?;
-        bucket::apply::sent(tx, file.id)
+        if super::awaited::mark_attached(tx, file.id)? {
+            Ok(())
+        } else {
+            bucket::apply::sent(tx, file.id)
+        }
     })
 }
 

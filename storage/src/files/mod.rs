@@ -7,6 +7,7 @@ pub(crate) mod keys;
 mod command;
 pub(crate) mod uploads;
 mod attempts;
+pub(crate) mod awaited;
 pub(crate) mod holders;
 pub(crate) mod removal;
 pub(crate) mod protection;
@@ -19,6 +20,7 @@ pub(crate) mod gc_index;
 mod jobs;
 pub(crate) mod check;
 
+pub use self::awaited::{Due, FileCopy, MAX_UNASKED_BYTES};
 pub use self::backups::{BackupHold, BackupNeed, LOG_HOLD};
 pub use self::command::FileCommand;
 pub use self::jobs::FileSearch;

@@ -63,11 +63,14 @@ pub(super) fn disown_if_only_preserved(
     Ok(())
 }
 
+/// Why a file that a legal hold covers is not removed.
+pub(crate) fn refusal() -> Rejection {
+    Rejection::Forbidden("this file is to be kept: recall its message instead".to_owned())
+}
+
 /// Refuses to remove the bytes of a file that a copy holds, or that a covered conversation may show.
 pub(super) fn check_removal(tx: &Tx<'_>, record: &FileRecord) -> Result<(), Refusal> {
     let id = record.upload.file.id;
-    let refusal =
-        || Rejection::Forbidden("this file is to be kept: recall its message instead".to_owned());
     if copies(tx, id)? > 0 {
         return Err(refusal().into());
     }

@@ -3,6 +3,7 @@
 //! Anybody who sees a file can forward it, and a backend can restrict a conversation at any time. So the removal itself checks
 //! the conversations that show the file, which an index of its holders names.
 
+use super::Holder;
 use super::keys;
 use super::limits::{FILES_PER_STEP, MAX_CHECKED_CONVERSATIONS};
 use super::model::{Attachment, Delivered, FileId, FileRecord, Keeping};
@@ -12,6 +13,7 @@ use crate::command::Rejection;
 use crate::governance::GovernanceLookup as _;
 use crate::members::rights::forbids_recall;
 use crate::model::{ConversationId, UserId};
+use crate::store::keys::last_number;
 use crate::store::keys::{Parts, all_of, id};
 use crate::store::lookup::Lookup;
 use crate::store::metadata::put_value;
@@ -53,6 +55,30 @@ pub(super) fn index_picture(
         return Ok(());
     };
     index(tx, (&id(conversation)?, PICTURE), file, holds)
+}
+
+/// A holder's key in the index. A profile has none, and sorts first.
+pub(super) fn key(id: FileId, holder: &Holder) -> Vec<u8> {
+    match holder {
+        Holder::Message(conversation, seq) => keys::holder(id, conversation, *seq),
+        Holder::Conversation(conversation) => keys::holder(id, conversation, PICTURE),
+        Holder::Profile(_) => Vec::new(),
+    }
+}
+
+/// The next messages and conversations that show a file, after this key.
+pub(crate) fn holders(tx: &Tx<'_>, id: FileId, after: &[u8]) -> Result<Vec<Holder>, Fault> {
+    let holder = |(key, _): &(Vec<u8>, _)| {
+        let conversation = keys::holding_conversation(key)?;
+        Ok(match last_number(key)? {
+            PICTURE => Holder::Conversation(conversation),
+            seq => Holder::Message(conversation, seq),
+        })
+    };
+    tx.metadata_after(keys::holders_of(id), after, MAX_CHECKED_CONVERSATIONS)?
+        .iter()
+        .map(holder)
+        .collect()
 }
 
 /// Refuses the removal of a file by its uploader, if it would change a conversation that is to be kept.

@@ -216,7 +216,7 @@ impl View<'_> {
         self.file_metadata(&keys::quota(user))
     }
 
-    /// A complete file, if a user, or a backend, may read it at `now_ms`. Without a holder, a user reads only its own
+    /// A complete or awaited file, if a user, or a backend, may read it at `now_ms`. Without a holder, a user reads only its own
     /// files that were never sent, and a backend reads all.
     ///
     /// # Errors
@@ -228,9 +228,10 @@ impl View<'_> {
         holder: Option<&Holder>,
         now_ms: u64,
     ) -> Result<Option<FileRecord>, Fault> {
-        let Some(record) = self.live_file(id)?.filter(FileRecord::is_complete) else {
+        let Some(record) = self.live_file(id)? else { return Ok(None) };
+        if !record.is_complete() && !super::awaited::is_awaited(self, &record)? {
             return Ok(None);
-        };
+        }
         let may_read = match (holder, reader) {
             (Some(holder), _) => self.is_visible_through(reader, holder, id, now_ms)?,
             (None, None) => true,

@@ -11,13 +11,14 @@ use crate::catalogue::Kind;
 use crate::command::{Actor, Rejection, Reply};
 use crate::model::UserId;
 use crate::retention::eviction_plan::Evictions as _;
+use crate::sites::{self, Erasure};
 use crate::store::apply::check_size;
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::put_value;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, version};
 
-pub(super) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply, Refusal> {
+pub(crate) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply, Refusal> {
     let is_allowed =
         |record: &FileRecord| actor.user().is_none_or(|user| record.owner.as_ref() == Some(user));
     let record = tx.live_file(id)?.filter(is_allowed).ok_or_else(no_file)?;
@@ -32,6 +33,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply
     super::preserved::check_removal(tx, &record)?;
     if let Keeping::Held(holders) = record.keeping {
         put_value(tx, keys::of_file(Kind::RemovedFile, id), Some(&holders))?;
+        sites::registry::record_erasure(tx, &Erasure::File(id))?;
     }
     uploads::remove(tx, &record)?;
     uploads::drop_files(tx, record.upload.file.thumbnail.as_slice())

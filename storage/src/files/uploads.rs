@@ -1,5 +1,6 @@
 //! Upload commands: beginning a file, adding its parts, and deleting it once it is unreferenced.
 
+use super::awaited;
 use super::limits::{
     DROPPED_PARTS, FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_FILE_NAME_BYTES, MAX_PART_BYTES,
     MAX_PARTS, MAX_PARTS_PER_COMMAND, STALLED_UPLOAD_MS, UNSENT_FILE_MS, UPLOAD_LEASE_MS,
@@ -40,7 +41,7 @@ pub(super) fn put_details(tx: &mut Tx<'_>, id: FileId, details: &FileDetails) ->
 }
 
 /// Stores the record of an upload that has made progress.
-pub(super) fn progress(tx: &mut Tx<'_>, mut record: FileRecord) -> Result<Reply, Refusal> {
+pub(super) fn progress(tx: &mut Tx<'_>, mut record: FileRecord) -> Result<Reply, Fault> {
     let may_wait = record.upload.is_resumable || record.is_complete();
     let ttl_ms = if may_wait {
         UNSENT_FILE_MS
@@ -49,7 +50,10 @@ pub(super) fn progress(tx: &mut Tx<'_>, mut record: FileRecord) -> Result<Reply,
     } else {
         STALLED_UPLOAD_MS
     };
-    record.keeping = Keeping::Unsent(tx.now_ms().saturating_add(ttl_ms));
+    // Only an awaited file is held before it is complete.
+    if !matches!(record.keeping, Keeping::Held(_)) {
+        record.keeping = Keeping::Unsent(tx.now_ms().saturating_add(ttl_ms));
+    }
     put_record(tx, &record)?;
     Ok(reply(&record))
 }
@@ -80,15 +84,7 @@ pub(crate) fn begin(
     quota: u64,
 ) -> Result<Reply, Refusal> {
     let file = &upload.file;
-    check_size("bytes of `name`", file.name.len(), MAX_FILE_NAME_BYTES)?;
-    check_size("bytes of `content_type`", file.content_type.len(), MAX_CONTENT_TYPE_BYTES)?;
-    if !(1..=MAX_PART_BYTES).contains(&upload.part_bytes) {
-        return Err(bad_request("no such length of a part"));
-    }
-    let max = u64::from(upload.part_bytes) * u64::from(MAX_PARTS);
-    if file.size > max {
-        return Err(Rejection::TooLarge(format!("`size`: {}, at most {max}", file.size)).into());
-    }
+    check(file, upload.part_bytes)?;
     check_not_deleted(tx, [owner])?;
     if let Some(existing) = existing_upload(tx, owner, &upload)? {
         let existing_file = Attachment { id: file.id, ..existing.upload.file.clone() };
@@ -109,16 +105,47 @@ pub(crate) fn begin(
         }
         holders::hold(tx, id)?;
     }
-    // Create the user, so that it can be deleted later.
-    let _slot = tx.user_slot(owner)?;
-    if let Some(client_id) = &upload.client_id {
-        put_value(tx, keys::named_upload(owner, client_id), Some(&file.id))?;
+    Ok(create(tx, Some(owner), upload)?)
+}
+
+/// Refuses an upload beyond the limits of the format.
+pub(super) fn check(file: &Attachment, part_bytes: u32) -> Result<(), Rejection> {
+    check_size("bytes of `name`", file.name.len(), MAX_FILE_NAME_BYTES)?;
+    check_size("bytes of `content_type`", file.content_type.len(), MAX_CONTENT_TYPE_BYTES)?;
+    if !(1..=MAX_PART_BYTES).contains(&part_bytes) {
+        return Err(Rejection::BadRequest("no such length of a part".to_owned()));
     }
-    put_value(tx, keys::owned(owner, file.id), Some(&()))?;
-    update_usage(tx, Some(owner), file.size, true)?;
-    update_usage(tx, None, file.size, true)?;
-    let owner = Some(owner.clone());
-    progress(tx, FileRecord { upload, owner, received: 0, keeping: Keeping::Over })
+    let max = u64::from(part_bytes) * u64::from(MAX_PARTS);
+    if file.size > max {
+        return Err(Rejection::TooLarge(format!("`size`: {}, at most {max}", file.size)));
+    }
+    Ok(())
+}
+
+/// Stores the record of a new upload.
+pub(super) fn create(
+    tx: &mut Tx<'_>,
+    owner: Option<&UserId>,
+    upload: Upload,
+) -> Result<Reply, Fault> {
+    let Attachment { id, size, .. } = upload.file;
+    if let Some(owner) = owner {
+        // Create the user, so that it can be deleted later.
+        let _slot = tx.user_slot(owner)?;
+        if let Some(client_id) = &upload.client_id {
+            put_value(tx, keys::named_upload(owner, client_id), Some(&id))?;
+        }
+        put_value(tx, keys::owned(owner, id), Some(&()))?;
+        update_usage(tx, Some(owner), size, true)?;
+    }
+    update_usage(tx, None, size, true)?;
+    progress(tx, FileRecord { upload, owner: owner.cloned(), received: 0, keeping: Keeping::Over })
+}
+
+/// Whether the ID is that of a removed file which a message or a backup still has.
+pub(super) fn is_retired(tx: &Tx<'_>, id: FileId) -> Result<bool, Fault> {
+    let has = |kind| Ok::<_, Fault>(tx.metadata_at(&keys::of_file(kind, id))?.is_some());
+    Ok(has(Kind::RemovedFile)? || has(Kind::KeptFile)?)
 }
 
 pub(super) fn set_quota(
@@ -145,10 +172,8 @@ fn existing_upload(
             Ok(Some(existing))
         };
     }
-    for kind in [Kind::RemovedFile, Kind::KeptFile] {
-        if tx.metadata_at(&keys::of_file(kind, upload.file.id))?.is_some() {
-            return Err(no_file().into());
-        }
+    if is_retired(tx, upload.file.id)? {
+        return Err(no_file().into());
     }
     Ok(tx.named_upload(owner, upload)?)
 }
@@ -192,6 +217,7 @@ pub(crate) fn add_parts(
     for (number, part) in numbered() {
         put_value(tx, keys::part(id, number), Some(part))?;
     }
+    let before = record.clone();
     record.received = end;
     if record.is_complete() && !tx.before(version::FILE_LIFECYCLE) {
         put_details(
@@ -201,12 +227,23 @@ pub(crate) fn add_parts(
         )?;
     }
     tx.write(|to| to.emit(Effect::FileChanged { id }));
-    progress(tx, record)
+    let reply = progress(tx, record)?;
+    if end == size {
+        awaited::end(tx, &before)?;
+    }
+    Ok(reply)
 }
 
-/// Ends an upload, or a file that was never sent.
+/// Ends an upload, or a file that was never sent. The transfer of an awaited file begins again.
 pub(crate) fn cancel(tx: &mut Tx<'_>, owner: &UserId, id: FileId) -> Result<Reply, Refusal> {
-    let record = tx.any_file(id)?.filter(|record| record.owner.as_ref() == Some(owner));
+    let record = tx.any_file(id)?;
+    if let Some(record) = record.clone()
+        && awaited::is_awaited(tx, &record)?
+    {
+        awaited::restart(tx, record)?;
+        return Ok(Reply::Done);
+    }
+    let record = record.filter(|record| record.owner.as_ref() == Some(owner));
     let record = record.ok_or_else(no_file)?;
     if let Keeping::Held(_) = record.keeping {
         let why = "this file is in use; it is deleted with the last message or picture that has it";
@@ -243,6 +280,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
     update_usage(tx, None, size, false)?;
     gc_index::index_file(tx, id, None)?;
     metadata::put(tx, keys::file(id), None)?;
+    awaited::end(tx, record)?;
     put_details(tx, id, &FileDetails::default())?;
     metadata::put(tx, keys::of_file(Kind::ProtectedFile, id), None)?;
     let Some(thumbnail) = thumbnail else { return Ok(()) };

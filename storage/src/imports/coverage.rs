@@ -45,8 +45,8 @@ statuses! {
         BotReplies, WebhookOptions, WebhookDrops, WebhookBacklog, IncomingWebhook;
     ]
     ExportStatus::Omitted("sites, and a site's link to its hub") => [
-        Place, MessageCopy, Site, SitePerson, SiteOutcome, AccountChange, HubLink, LocalPerson, Outbox, Unconfirmed,
-        Refused, Holding, HubStay, Want, RefusedSend;
+        Place, MessageCopy, Site, SitePerson, SiteOutcome, Erasure, HubLink, LocalPerson, Outbox, Unconfirmed,
+        Refused, Holding, HubStay, Want, RefusedSend, ListedAtHub, ListingVersion, HubOrder, HubSettings, AwaitedFile, DueFile;
     ]
     ExportStatus::Omitted("invitations") => [
         Invitations, BindingsSince;

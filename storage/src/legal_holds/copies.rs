@@ -9,6 +9,7 @@ use crate::command::{Command, Reply};
 use crate::files::{FileId, preserved};
 use crate::messages::Message;
 use crate::model::ConversationId;
+use crate::sites::{self, Place};
 use crate::store::View;
 use crate::store::keys::{Parts, all_of, key_for, with_number};
 use crate::store::lookup::Lookup;
@@ -75,6 +76,9 @@ pub(crate) fn keep<'a>(
     messages: impl IntoIterator<Item = &'a Message>,
     loss: Loss,
 ) -> Result<(), Fault> {
+    if let Some(Place::Site(_)) = tx.ledger.place {
+        return sites::keep_lost(tx, id, messages, loss);
+    }
     if !super::covers(tx, id)? {
         return Ok(());
     }
@@ -96,6 +100,21 @@ pub(crate) fn add(
     let copy = Preserved { message: message.clone(), loss, lost_at_ms: tx.now_ms(), files };
     metadata::put_value(tx, key, Some(&copy))?;
     metadata::put_value(tx, count_key(), Some(&(count(tx)? + 1)))
+}
+
+/// Whether a copy of this message has this body.
+pub(crate) fn has_body(
+    tx: &Tx<'_>,
+    id: &ConversationId,
+    seq: u64,
+    body: &[u8],
+) -> Result<bool, Fault> {
+    for (_, value) in tx.metadata_after(with_number(copies_in(id), seq), &[], sites::MAX_LISTED)? {
+        if read(&value)?.message.body == body {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Has all copies checked again, from the first.

@@ -56,7 +56,16 @@ pub(crate) fn all(store: &impl Lookup) -> Result<BTreeMap<HoldSubject, LegalHold
 
 /// Whether any hold covers a conversation.
 pub(crate) fn covers(store: &impl Lookup, id: &ConversationId) -> Result<bool, Fault> {
-    for subject in all(store)?.into_keys() {
+    any_covers(store, all(store)?.into_keys(), id)
+}
+
+/// Whether a hold on any of these would cover a conversation.
+pub(crate) fn any_covers(
+    store: &impl Lookup,
+    subjects: impl IntoIterator<Item = HoldSubject>,
+    id: &ConversationId,
+) -> Result<bool, Fault> {
+    for subject in subjects {
         let is_covered = match subject {
             HoldSubject::Conversation(held) => held == *id,
             HoldSubject::User(user) => {

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::limits::{MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES};
-use super::model::{MemberChange, Role};
+use super::model::{MemberChange, MembershipRecord, Role, Stay};
 use super::query::MemberLookup as _;
 use super::rights::{Action, decision_context, permit, permit_removal};
 use super::{consent, stays};
@@ -50,11 +50,7 @@ pub(crate) fn add(
             confirmed.push(user);
         }
     }
-    check_not_deleted(tx, &new)?;
-    if let Actor::User(actor) = actor {
-        check_no_guest(tx, &new)?;
-        check_not_blocked(tx, actor, &new)?;
-    }
+    check_added(tx, actor.user(), &new)?;
     let first_role =
         if tx.controls(conversation)?.is_managed() { Role::Member } else { Role::Owner };
     let reply = admit(tx, (conversation, &head), &new, first_role)?;
@@ -62,6 +58,31 @@ pub(crate) fn add(
     confirmed.iter().try_for_each(|user| consent::give(tx, conversation, user))?;
     notices::of_members(tx, conversation, actor.user(), Notice::Added, &new)?;
     Ok(reply)
+}
+
+/// Refuses users whom this actor, or a backend, may not add anywhere.
+pub(crate) fn check_added<'a>(
+    tx: &Tx<'_>,
+    actor: Option<&UserId>,
+    new: impl IntoIterator<Item = &'a UserId> + Copy,
+) -> Result<(), Refusal> {
+    check_not_deleted(tx, new)?;
+    let Some(actor) = actor else { return Ok(()) };
+    check_no_guest(tx, new)?;
+    check_not_blocked(tx, actor, new)
+}
+
+/// Refuses unless a user who is not banned may join without being added.
+pub(crate) fn check_open(
+    tx: &Tx<'_>,
+    user: &UserId,
+    (conversation, head): (&ConversationId, &Head),
+) -> Result<(), Refusal> {
+    check_no_guest(tx, [user])?;
+    if head.terms.is_open != Some(true) {
+        return Err(forbidden("this conversation is not open: a member has to add you"));
+    }
+    Ok(check_not_archived(&tx.controls(conversation)?)?)
 }
 
 /// Lets a user join an open conversation.
@@ -76,11 +97,7 @@ pub(crate) fn join_open(
         consent::give(tx, conversation, user)?;
         return Ok(members_reply(tx.member_set(conversation)?.len()));
     }
-    check_no_guest(tx, [user])?;
-    if head.terms.is_open != Some(true) {
-        return Err(forbidden("this conversation is not open: a member has to add you"));
-    }
-    check_not_archived(&tx.controls(conversation)?)?;
+    check_open(tx, user, (conversation, &head))?;
     let new = BTreeSet::from([user.clone()]);
     let reply = admit(tx, (conversation, &head), &new, Role::Member)?;
     notices::of_members(tx, conversation, Some(user), Notice::Joined, &new)?;
@@ -156,14 +173,28 @@ pub(crate) fn join(
     audience: Audience,
     first_role: Role,
 ) -> Result<(), Fault> {
+    join_after(tx, conversation, new, (audience, first_role), &|_| None)
+}
+
+/// Like [`join`]. `earlier` names the message after which a user has joined, unless that is the newest.
+pub(crate) fn join_after(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    new: &BTreeSet<UserId>,
+    (audience, first_role): (Audience, Role),
+    earlier: &dyn Fn(&UserId) -> Option<u64>,
+) -> Result<(), Fault> {
     if new.is_empty() {
         return Ok(());
     }
     let slot = tx.conversation_slot(conversation)?;
     let ownerless = load_for_change(tx, slot, audience)? == 0;
-    let mut joining = Vec::with_capacity(new.len());
+    let (mut joining, joined_at_ms) = (Vec::with_capacity(new.len()), tx.now_ms());
     for (i, user) in new.iter().enumerate() {
         let role = stays::enter(tx, conversation, user)?;
+        if let Some(after) = earlier(user) {
+            stays::put_stay(tx, conversation, user, Stay { after, to: None })?;
+        }
         let role = if ownerless && i == 0 && first_role.runs() { first_role } else { role };
         joining.push((user, tx.load_membership(user, conversation)?, role));
     }
@@ -171,7 +202,13 @@ pub(crate) fn join(
         let users = joining.iter().map(|(_, user, _)| *user);
         notify_others(to, slot, users, MemberChange::Joined, audience);
         for (id, user, role) in joining {
-            to.join(slot, (id, user), role);
+            match earlier(id) {
+                Some(read) => {
+                    let record = MembershipRecord { role, joined_at_ms, read };
+                    to.join_as(slot, (id, user), record, read);
+                }
+                None => to.join(slot, (id, user), role),
+            }
             to.notify_membership(user, slot, user, MemberChange::Joined);
         }
     });
@@ -376,6 +413,6 @@ pub(super) fn forbidden(reason: &str) -> Refusal {
     Rejection::Forbidden(reason.to_owned()).into()
 }
 
-fn members_reply(count: usize) -> Reply {
+pub(crate) fn members_reply(count: usize) -> Reply {
     Reply::Members { count: u32::try_from(count).expect("a conversation has few members") }
 }

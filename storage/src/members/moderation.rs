@@ -11,7 +11,7 @@ use super::rights::{Action, permit, permit_mute_or_ban};
 use crate::command::{Actor, Rejection, Reply};
 use crate::conversations::ConversationChange;
 use crate::conversations::update::notify_changed;
-use crate::governance::GovernanceLookup as _;
+use crate::governance::{GovernanceLookup as _, Switch};
 use crate::messages::notices::{self, Notice};
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
@@ -23,7 +23,8 @@ use crate::store::tx::{Refusal, Tx};
 use crate::streams::read::StreamLookup as _;
 use crate::users::Trace;
 use crate::users::access::AccessLookup as _;
-use crate::{Fault, codec, users, version};
+use crate::users::query::DeletionLookup as _;
+use crate::{Fault, codec, sites, users, version};
 
 pub(crate) fn mute_or_ban(
     tx: &mut Tx<'_>,
@@ -95,10 +96,29 @@ fn ban(
     }
     put_banned(tx, conversation, &banned)?;
     users::traces::set(tx, user, &Trace::Banned(conversation.clone()), on)?;
+    if tx.controls(conversation)?.is_on(Switch::Listed) {
+        sites::registry::record_listing(tx)?;
+    }
     let conversation = slot(tx.conversation_slot(conversation)?);
     let change = ConversationChange::Changed;
     tx.write(|to| to.push_feed(HotContent::Conversation { conversation, change }));
     Ok(())
+}
+
+/// Replaces a site's copy of the bans.
+pub(crate) fn replace_banned(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    users: Vec<UserId>,
+) -> Result<(), Fault> {
+    let mut banned = BTreeSet::new();
+    for user in users {
+        banned.extend(tx.deletion(&user)?.is_none().then_some(user));
+    }
+    for user in tx.banned(conversation)?.symmetric_difference(&banned) {
+        users::traces::set(tx, user, &Trace::Banned(conversation.clone()), banned.contains(user))?;
+    }
+    put_banned(tx, conversation, &banned)
 }
 
 pub(crate) fn put_banned(

@@ -31,9 +31,8 @@ use crate::{Fault, version};
 
 pub(crate) use self::actions::Action;
 
-/// The actions that need no hub.
-const AT_SITES: [&str; 7] =
-    ["write", "edit", "recall", "recall_others", "react", "clear", "mention_all"];
+/// The actions that a site refuses.
+const AT_HUB: [&str; 4] = ["delete", "mute", "set_role", "set_terms"];
 
 /// The time and version under which an action is authorized.
 #[derive(Debug, Clone, Copy)]
@@ -424,7 +423,7 @@ impl View<'_> {
         ];
         let is_site = self.is_site()?;
         let allowed = all.into_iter().filter_map(|(name, is_allowed)| is_allowed.then_some(name));
-        Ok(allowed.filter(|name| !is_site || AT_SITES.contains(name)).collect())
+        Ok(allowed.filter(|name| !(is_site && AT_HUB.contains(name))).collect())
     }
 
     /// Why a user may not send a message to a conversation at this time, in milliseconds since the Unix epoch; `None`

@@ -83,7 +83,8 @@ fn write(
     users: &BTreeSet<UserId>,
     text: &str,
 ) -> Result<(), Fault> {
-    if !tx.controls(id)?.is_on(Switch::Notices) {
+    // A site gets the hub's line.
+    if !tx.controls(id)?.is_on(Switch::Notices) || crate::sites::is_site(tx)? {
         return Ok(());
     }
     let sender =

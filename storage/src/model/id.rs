@@ -202,7 +202,7 @@ impl ConversationId {
     }
 
     /// Whether it derives from two users' names.
-    pub(crate) fn is_derived(&self) -> bool {
+    pub fn is_derived(&self) -> bool {
         self.is_direct() && !self.is_keyed_direct()
     }
 

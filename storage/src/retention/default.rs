@@ -54,6 +54,10 @@ impl DefaultRetention {
         id: &ConversationId,
         record: &ConversationRecord,
     ) -> Result<bool, Fault> {
+        // Only its hub knows the exceptions, so a site takes each conversation's retention from there.
+        if crate::sites::is_site(store)? {
+            return Ok(false);
+        }
         if record.is_deleted() || (record.retention, record.new_ttl_ms) == (self.retention, None) {
             return Ok(false);
         }

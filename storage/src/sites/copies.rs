@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Content, Text, advance_logical_time, keys};
+use crate::files::{FileCopy, awaited};
 use crate::governance::GovernanceLookup as _;
 use crate::legal_holds::{Loss, copies};
 use crate::messages::endings::never_counted;
@@ -24,9 +25,6 @@ use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::Tx;
 use crate::threads::IndexEntries;
 use crate::{Fault, codec, planted};
-
-/// The key in a copy's `data` that has the names of the files which stayed at the hub, one on each line.
-pub const FILES_KEY: &str = "roost:files";
 
 /// Identifies a message of a conversation at every place.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -111,11 +109,7 @@ pub(super) fn text_of(message: &Message) -> Text {
     let body = message.body.clone();
     let Some(more) = &message.more else { return Text { body, ..Text::default() } };
     let Extras { mentions, mention_all, data, .. } = &more.extras;
-    let (mentions, mut data) = (mentions.clone(), data.clone());
-    if !message.files().is_empty() {
-        let names: Vec<&str> = message.files().iter().map(|file| file.name.as_str()).collect();
-        data.insert(FILES_KEY.into(), names.join("\n").into());
-    }
+    let (mentions, data) = (mentions.clone(), data.clone());
     let is_edited = more.edited_at_ms.is_some();
     Text { body, mentions, mention_all: *mention_all, data, is_edited }
 }
@@ -132,7 +126,9 @@ pub(super) fn content_of(
     }
     let extras = message.more.as_ref().map(|more| &more.extras);
     let id_of = |seq: Option<u64>| seq.map_or(Ok(None), |seq| id_at(store, at, seq));
+    let files = message.files().iter().filter_map(|it| FileCopy::of(store, it.id).transpose());
     Ok(Some(Box::new(Content {
+        files: files.collect::<Result<_, _>>()?,
         text: text_of(message),
         content_type: message.content_type.clone(),
         // Each place decides whom a reply in a quiet thread alerts.
@@ -154,14 +150,14 @@ pub(super) struct NewCopy<'a> {
     pub(super) hidden_to: u64,
 }
 
-/// Appends a copy to a conversation that exists. Returns whether it has kept its quote and thread.
+/// Appends a copy to a conversation that exists. Returns whether it has kept its quote, thread and files.
 pub(super) fn append(
     tx: &mut Tx<'_>,
     at @ (id, place): (&ConversationId, &SiteId),
     NewCopy { sender, origin, content, at_ms, hidden_to }: NewCopy<'_>,
 ) -> Result<bool, Fault> {
     let is_recalled = content.is_none();
-    let Content { text, content_type, tone, reply_to, thread, ttl_ms } =
+    let Content { text, content_type, tone, reply_to, thread, ttl_ms, files } =
         *content.unwrap_or_default();
     let named = |id: &Option<MessageId>| match id {
         Some(id) => Ok::<_, Fault>(find(tx, at, id)?.filter(|it| it.seq > hidden_to)),
@@ -170,7 +166,16 @@ pub(super) fn append(
     // The hub decides what can start a thread. A site may not yet know that the root has lost a thread of its own.
     let is_root = |it: &Message| *place != SiteId::hub() || it.thread().is_none();
     let (quoted, root) = (named(&reply_to)?, named(&thread)?.filter(is_root));
-    let is_whole = (quoted.is_some(), root.is_some()) == (reply_to.is_some(), thread.is_some());
+    let slot = tx.conversation_slot(id)?;
+    let seq = tx.hot.active.conversations[slot].record.tail + 1;
+    // The hub charges its files to their sender, and gets them from the message's site.
+    let source = match *place == SiteId::hub() {
+        true => (&origin.id.place, Some(sender)),
+        false => (&SiteId::hub(), None),
+    };
+    let attached = awaited::attach(tx, (id, seq), &files, source)?;
+    let is_whole = (quoted.is_some(), root.is_some(), attached.attached().len())
+        == (reply_to.is_some(), thread.is_some(), files.len());
     let (index_key, now_ms) = (keys::copy(id, &origin.id), tx.now_ms());
     let Text { body, mentions, mention_all, data, is_edited } = text;
     let mut extras = Extras {
@@ -180,6 +185,7 @@ pub(super) fn append(
         mention_all,
         data,
         tone,
+        files: attached,
         origin: Some(Box::new(origin)),
         ..Extras::default()
     };
@@ -187,8 +193,6 @@ pub(super) fn append(
         extras.alerts = mentions::participants(tx, (sender, id), root, &extras.mentions)?;
         extras.tone = Tone::Silent;
     }
-    let slot = tx.conversation_slot(id)?;
-    let seq = tx.hot.active.conversations[slot].record.tail + 1;
     let edited_at_ms = is_edited.then_some(at_ms);
     let message = Message {
         seq,
@@ -247,10 +251,7 @@ pub(super) fn edit(
     if text_of(old) == text {
         return Ok(());
     }
-    let Text { body, mentions, mention_all, mut data, is_edited } = text;
-    if !old.files().is_empty() {
-        data.remove(FILES_KEY);
-    }
+    let Text { body, mentions, mention_all, data, is_edited } = text;
     let mut new = Message { body, ..old.clone() };
     let more = new.more.get_or_insert_default();
     (more.extras.mentions, more.extras.mention_all) = (mentions, mention_all);

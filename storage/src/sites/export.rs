@@ -1,14 +1,18 @@
 //! Reads a hub's state in the form in which it goes down. The exchange decides what a site may have.
 
-use super::{Header, MemberState, MessageCopy, MessageId, MessageState, Person, Roster, copies};
+use super::{
+    Header, MemberState, MessageCopy, MessageId, MessageState, Person, Roster, copies, registry,
+};
 use crate::Fault;
 use crate::conversations::query::DescriptionLookup as _;
 use crate::conversations::{ConversationChange, ConversationRecord};
+use crate::files::{FileCopy, Holder};
 use crate::governance::GovernanceLookup as _;
 use crate::members::query::MemberLookup;
 use crate::members::{MemberChange, Role};
 use crate::messages::Message;
 use crate::model::{ConversationId, SiteId, UserId};
+use crate::notifications::query::PreferenceLookup;
 use crate::queues::item::SpanContent;
 use crate::retention::retained::Retained as _;
 use crate::store::lookup::Lookup;
@@ -27,8 +31,10 @@ pub enum Event {
     Described(ConversationId),
     User(UserId),
     Relation(UserId, UserId),
+    Read(ConversationId, UserId, u64),
 }
 
+/// A header without what only a hub adds.
 pub(super) fn header(
     store: &impl Lookup,
     at @ (id, _): (&ConversationId, &SiteId),
@@ -47,6 +53,9 @@ pub(super) fn header(
         retention: record.retention,
         new_ttl_ms: record.new_ttl_ms,
         restarted_after: record.deleted_to(),
+        picture_file: FileCopy::of_picture(store, &Holder::Conversation(id.clone()))?,
+        banned: Vec::new(),
+        is_held: false,
     })
 }
 
@@ -77,6 +86,9 @@ impl View<'_> {
                     Event::User(user)
                 }
                 SpanContent::Relation { user, other } => Event::Relation(user, other),
+                SpanContent::Read { conversation, user, seq } => {
+                    Event::Read(conversation, user, seq)
+                }
                 _ => continue,
             };
             events.push((span.first, event));
@@ -89,12 +101,28 @@ impl View<'_> {
         Ok(Lookup::conversation(self, id)?.is_some())
     }
 
+    /// A header for the site with these people.
     pub fn header(
         &self,
-        id: &ConversationId,
-        record: &ConversationRecord,
+        (id, record): (&ConversationId, &ConversationRecord),
+        is_person: impl Fn(&UserId) -> bool,
     ) -> Result<Header, Fault> {
-        header(self, (id, &SiteId::hub()), record)
+        let banned = self.banned(id)?.into_iter().filter(is_person).collect();
+        let is_held = self.is_under_hold(id)?;
+        Ok(Header { banned, is_held, ..header(self, (id, &SiteId::hub()), record)? })
+    }
+
+    /// A member's read position. If its notifications are off, also whether mentions still notify.
+    pub fn reader_state(
+        &self,
+        id: &ConversationId,
+        user: &UserId,
+    ) -> Result<Option<(u64, Option<bool>)>, Fault> {
+        let Some(member) = self.membership(user, id)? else { return Ok(None) };
+        let is_quiet = PreferenceLookup::preferences(self, id, user)?.is_quiet;
+        let quiet =
+            is_quiet.then(|| PreferenceLookup::mentions_only(self, id, user)).transpose()?;
+        Ok(Some((member.read, quiet)))
     }
 
     /// A membership. A user whose deletion has begun has none.
@@ -177,22 +205,26 @@ impl View<'_> {
         Ok(MessageCopy { seq: message.seq, id: MessageId::of(message, &hub), state })
     }
 
-    /// A site's people with their access, and the policies.
+    /// A site's people with their access, and the settings that it follows.
     pub fn roster(&self, site: &SiteId) -> Result<Roster, Fault> {
         let mut people = Vec::new();
         for user in self.site_people(site)? {
             let access = self.access(&user)?;
-            if !access.is_guest() {
-                let (is_suspended, limits) =
-                    (access.suspended_at_ms.is_some(), self.user_limits(&user)?);
-                people.push(Person {
-                    user,
-                    is_suspended,
-                    signed_out_ms: access.signed_out_ms,
-                    limits,
-                });
-            }
+            people.push(Person {
+                is_suspended: access.is_locked_out(self.now_ms()),
+                signed_out_ms: access.signed_out_ms,
+                limits: self.user_limits(&user)?,
+                kind: access.kind,
+                binding: self.binding(&user)?,
+                user,
+            });
         }
-        Ok(Roster { people, policies: self.metadata(&MetadataKey::policies())? })
+        Ok(Roster {
+            people,
+            policies: self.metadata(&MetadataKey::policies())?,
+            default_retention: self.default_retention()?,
+            holds: self.legal_holds()?.into_keys().collect(),
+            listing: registry::listing_version(self)?,
+        })
     }
 }

@@ -13,15 +13,17 @@ use super::{MessageId, Trouble, Want};
 use crate::codec;
 use crate::command::Reach;
 use crate::conversations::{ConversationKind, Terms};
+use crate::files::{FileCopy, FileId, Holder};
 use crate::governance::Controls;
+use crate::legal_holds::{HoldSubject, Loss};
 use crate::members::Role;
 use crate::messages::Tone;
 use crate::model::{ConversationId, UserId};
 use crate::reactions::Reacting;
-use crate::relations::Relation;
-use crate::retention::Retention;
+use crate::relations::{Relation, RelationUpdate};
+use crate::retention::{DefaultRetention, Retention};
 use crate::store::Mark;
-use crate::users::{Deletion, UserKind};
+use crate::users::{Deletion, ERASE_WORK, UserKind};
 
 /// A place in a site's sequence of requests. The hash tells apart the sequences of a site and its restored or cloned copy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,15 +61,27 @@ pub struct Content {
     pub thread: Option<MessageId>,
     /// The rest of its lifetime, in milliseconds.
     pub ttl_ms: Option<u64>,
+    pub files: Vec<FileCopy>,
+}
+
+/// A version of a message that a site has lost under a legal hold, before the hub could have seen it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lost {
+    pub id: MessageId,
+    pub text: Text,
+    pub content_type: Option<CompactString>,
+    pub loss: Loss,
 }
 
 /// A write of one of a site's people.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
     pub user: UserId,
+    /// For a change outside any conversation, the ID that the user's chat with itself would have.
     pub conversation: ConversationId,
     pub at_ms: u64,
     pub action: Action,
+    pub lost: Option<Box<Lost>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,6 +105,55 @@ pub enum Action {
     Create(Box<NewGroup>),
     /// An edit or a reaction whose message the site has recalled since, which has erased it.
     Erased(MessageId),
+    Change(Box<Change>),
+}
+
+/// A write that is neither a message nor a new conversation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Change {
+    Add(Vec<UserId>),
+    Remove(Vec<UserId>),
+    Leave,
+    Join,
+    /// What is `None` stays as it is.
+    Describe {
+        name: Option<CompactString>,
+        picture: Option<CompactString>,
+        picture_file: Option<FileCopy>,
+        data: Option<BTreeMap<CompactString, CompactString>>,
+    },
+    Pin(MessageId, bool),
+    /// The profile, and the file that is its picture.
+    Profile(Option<Bytes>, Option<FileCopy>),
+    Relate(UserId, RelationUpdate),
+    ReportUser {
+        user: UserId,
+        reason: CompactString,
+    },
+    /// `text` is what the reporter saw, which the hub may never see.
+    ReportMessage {
+        id: MessageId,
+        reason: CompactString,
+        text: Option<CompactString>,
+    },
+    RemoveFile(FileId),
+}
+
+impl Action {
+    /// The files that it announces.
+    pub fn files(&self) -> &[FileCopy] {
+        match self {
+            Self::Send { content: Some(content), .. } => &content.files,
+            Self::Create(group) => group.header.picture_file.as_slice(),
+            Self::Change(change) => match &**change {
+                Change::Describe { picture_file, .. } | Change::Profile(_, picture_file) => {
+                    picture_file.as_slice()
+                }
+                _ => &[],
+            },
+            _ => &[],
+        }
+    }
 }
 
 /// A conversation that was created at a site.
@@ -127,6 +190,11 @@ pub struct Header {
     pub new_ttl_ms: Option<u64>,
     /// The last message before it was deleted and started again.
     pub restarted_after: u64,
+    pub picture_file: Option<FileCopy>,
+    /// Those of the site's people who are banned.
+    pub banned: Vec<UserId>,
+    /// Whether a legal hold covers it.
+    pub is_held: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -168,16 +236,24 @@ pub enum Arrival {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
     pub user: UserId,
+    /// Also set for a guest whose time is up.
     pub is_suspended: bool,
     pub signed_out_ms: Option<u64>,
     pub limits: Option<Bytes>,
+    pub kind: Option<UserKind>,
+    /// The account that the hub has bound to it.
+    pub binding: Option<u128>,
 }
 
-/// All of a site's people, and the policies. It comes before any backlog.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// All of a site's people, and the hub's settings. It comes before any backlog.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Roster {
     pub people: Vec<Person>,
     pub policies: Option<Bytes>,
+    pub default_retention: Option<DefaultRetention>,
+    pub holds: Vec<HoldSubject>,
+    /// Changes with the list of open conversations.
+    pub listing: u64,
 }
 
 impl Roster {
@@ -187,12 +263,17 @@ impl Roster {
     }
 }
 
-/// A user's deletion, or with `None` the release of its name.
+/// What all sites hear of before any backlog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AccountChange {
-    pub user: UserId,
-    pub deletion: Option<Deletion>,
+pub enum Erasure {
+    /// A user's deletion, or with `None` the release of its name.
+    User(UserId, Option<Deletion>),
+    /// A file was removed although it was in use.
+    File(FileId),
 }
+
+/// An open conversation, with the number of its members.
+pub type Listed = (ConversationId, Header, u64);
 
 /// The hub's progress on a [`Want`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -239,6 +320,7 @@ pub enum Item {
         user: UserId,
         profile: Option<Bytes>,
         kind: Option<UserKind>,
+        picture_file: Option<Box<FileCopy>>,
     },
     Relation {
         user: UserId,
@@ -253,8 +335,8 @@ pub enum Item {
         is_last: bool,
     },
     Roster(Roster),
-    /// The change with this number.
-    Account(u64, AccountChange),
+    /// The erasure with this number.
+    Erasure(u64, Erasure),
     Progress(Box<Progress>),
     /// The feed does not continue the site's cursor, so it fills everything again. After a restore of the hub, sequences `are_reused`.
     Reset {
@@ -273,10 +355,24 @@ pub enum Item {
     Purge(ConversationId),
     /// The hub has answered, perhaps with a refusal of the link.
     Contact(Option<Trouble>),
-    /// From the hub again: the changes of accounts continue after this one, for a new site or from a restored hub.
-    AccountsAfter(u64),
+    /// From the hub again: the erasures continue after this one, for a new site or from a restored hub.
+    ErasuresAfter(u64),
     /// The site's copies from the first to the second message may be wrong, but none of its people may read them now.
     Withheld(ConversationId, (u64, u64)),
+    /// One of the site's people has read up to this message.
+    Read(ConversationId, UserId, u64),
+    /// One of them has turned notifications off, with `true` except for mentions.
+    Quiet(ConversationId, UserId, bool),
+    /// All open conversations in a range like that of `Members`.
+    Listed {
+        after: Option<ConversationId>,
+        conversations: Vec<Listed>,
+        is_last: bool,
+    },
+    /// From the site itself again: removes the next members of a dropped conversation whose files may still have to go up.
+    Dismiss(ConversationId),
+    /// Has a file come down that this holder shows, or with `None` gives up that holder. It fits any step of the link.
+    Fetch(FileId, Option<Holder>),
 }
 
 impl Item {
@@ -295,6 +391,9 @@ impl Item {
             | Self::Drop { conversation: id, .. }
             | Self::Unknown(id)
             | Self::Outcome(id, ..)
+            | Self::Read(id, ..)
+            | Self::Quiet(id, ..)
+            | Self::Dismiss(id)
             | Self::Purge(id) => Some(id),
             _ => None,
         }
@@ -306,6 +405,7 @@ impl Item {
                 Reach::Changes(conversation, members.len())
             }
             Self::Roster(roster) => Reach::Users(roster.people.len()),
+            Self::Erasure(_, Erasure::File(_)) => Reach::Users(ERASE_WORK as usize),
             item => item.conversation().map_or(Reach::Users(2), Reach::Members),
         }
     }

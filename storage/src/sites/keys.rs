@@ -38,9 +38,14 @@ pub(super) fn outcomes(site: &SiteId) -> Vec<u8> {
     key_for(Kind::SiteOutcome, site.as_str(), "")
 }
 
-/// The prefix of the numbered changes of accounts.
-pub(super) fn account_changes() -> Vec<u8> {
-    key_for(Kind::AccountChange, "", "")
+/// The prefix of the numbered erasures.
+pub(super) fn erasures() -> Vec<u8> {
+    key_for(Kind::Erasure, "", "")
+}
+
+/// Counts a hub's changes to its list of open conversations.
+pub(super) fn listing_version() -> Vec<u8> {
+    key_for(Kind::ListingVersion, "", "")
 }
 
 pub(super) fn link() -> Vec<u8> {
@@ -96,6 +101,20 @@ pub(super) fn wants() -> Vec<u8> {
     key_for(Kind::Want, "", "")
 }
 
+/// The prefix of the open conversations that a site only lists, which their ID follows.
+pub(super) fn listed() -> Vec<u8> {
+    key_for(Kind::ListedAtHub, "", "")
+}
+
+/// The prefix of a conversation's runs, which their first sequence at the site follows.
+pub(super) fn runs(conversation: &ConversationId) -> Vec<u8> {
+    key_for(Kind::HubOrder, conversation.as_str(), "")
+}
+
+pub(super) fn hub_settings() -> Vec<u8> {
+    key_for(Kind::HubSettings, "", "")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,7 +130,7 @@ mod tests {
             (site(&name), b"\x0d\xc0\0s"),
             (person_of(&name, &user), b"\x0d\xc1\x01su"),
             (outcomes(&name), b"\x0d\xc2\x01s"),
-            (account_changes(), b"\x0d\xc3\0"),
+            (erasures(), b"\x0d\xc3\0"),
             (link(), b"\x0d\xc4\0"),
             (local_person(&user), b"\x0d\xc5\0u"),
             (outbox(), b"\x0d\xc6\0"),
@@ -121,6 +140,10 @@ mod tests {
             (hub_stay(&id, &user), b"\x0d\xca\x01gu"),
             (wants(), b"\x0d\xcb\0"),
             (refused_send(&id, 258), b"\x0d\xcc\x01g\0\0\0\0\0\0\x01\x02"),
+            (listed(), b"\x0d\xcd\0"),
+            (listing_version(), b"\x0d\xce\0"),
+            (runs(&id), b"\x0d\xcf\x01g"),
+            (hub_settings(), b"\x0d\xd0\0"),
         ];
         for (key, bytes) in golden {
             assert_eq!(key, bytes);

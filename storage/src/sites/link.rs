@@ -3,11 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Item, Place, Position, Secret, keys, mirror, outbox, refusals, require, roster, set_place,
-    wants,
+    Erasure, Item, Place, Position, Secret, keys, listed, mirror, outbox, positions, refusals,
+    rejection_of, require, roster, set_place, wants,
 };
 use crate::Fault;
-use crate::command::{Effect, Rejection, Reply};
+use crate::command::{Actor, Effect, Rejection, Reply};
+use crate::files::{awaited, removal};
 use crate::model::{SettingId, SiteId};
 use crate::store::lookup::Lookup;
 use crate::store::metadata::{self, Metadata as _};
@@ -37,8 +38,8 @@ pub struct Link {
     pub cursor: Option<u64>,
     /// The hash of the applied roster.
     pub roster: u64,
-    /// The newest applied change of an account; `None` lets the hub choose.
-    pub accounts: Option<u64>,
+    /// The newest applied erasure; `None` lets the hub choose.
+    pub erasures: Option<u64>,
     /// When the hub last answered. On a quiet link, that is recorded only now and then.
     pub contact_ms: u64,
     pub trouble: Option<Trouble>,
@@ -74,7 +75,7 @@ pub(super) fn put(tx: &mut Tx<'_>, link: &Link) -> Result<(), Fault> {
 impl Link {
     /// The link of a site that joins for the first time.
     pub fn new(name: SiteId, url: String, key: Secret, warn_after_ms: u64) -> Self {
-        let (trimmed, confirmed, written, history, cursor, accounts, trouble) = Default::default();
+        let (trimmed, confirmed, written, history, cursor, erasures, trouble) = Default::default();
         Self {
             name,
             url,
@@ -88,7 +89,7 @@ impl Link {
             history,
             cursor,
             roster: 0,
-            accounts,
+            erasures,
             contact_ms: 0,
             trouble,
             skipped: 0,
@@ -126,6 +127,11 @@ pub(crate) fn join(tx: &mut Tx<'_>, new: Link) -> Result<Reply, Refusal> {
 /// Applies the link's next item. It checks no permission.
 pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Refusal> {
     let mut link = load(tx)?;
+    // A download asks for this at any node, and must not outdate the answer that is on its way.
+    if let Item::Fetch(file, holder) = item {
+        awaited::set_due(tx, file, holder.as_ref())?;
+        return Ok(Reply::Done);
+    }
     if link.step != step {
         return Err(Rejection::Changed.into());
     }
@@ -152,7 +158,18 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
         }
         Item::Unknown(id) => mirror::orphan(tx, &id)?,
         Item::Purge(id) => mirror::purge(tx, &id)?,
-        Item::User { user, profile, kind } => roster::user(tx, &user, profile, kind)?,
+        Item::Dismiss(id) => mirror::dismiss(tx, &id)?,
+        Item::Read(id, user, to) => positions::advance(tx, &id, &user, to)?,
+        Item::Quiet(id, user, has_mentions) => {
+            mirror::members::quiet(tx, &id, &user, has_mentions)?;
+        }
+        Item::Listed { after, conversations, is_last } => {
+            listed::replace(tx, after.as_ref(), conversations, is_last)?;
+        }
+        Item::Fetch(..) => {}
+        Item::User { user, profile, kind, picture_file } => {
+            roster::user(tx, &user, (profile, picture_file.as_deref()), kind)?;
+        }
         Item::Relation { user, other, relation } => roster::relation(tx, &user, &other, &relation)?,
         Item::Relations { user, after, relations, is_last } => {
             roster::relations(tx, &user, after.as_ref(), relations, is_last)?;
@@ -161,11 +178,14 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
             link.roster = new.hash();
             roster::replace(tx, new)?;
         }
-        Item::Account(number, change) => {
-            roster::account(tx, change)?;
-            link.accounts = Some(number);
+        Item::Erasure(number, erasure) => {
+            match erasure {
+                Erasure::User(user, deletion) => roster::account(tx, &user, deletion)?,
+                Erasure::File(id) => drop(rejection_of(removal::remove(tx, &Actor::Admin, id))?),
+            }
+            link.erasures = Some(number);
         }
-        Item::AccountsAfter(number) => link.accounts = Some(number),
+        Item::ErasuresAfter(number) => link.erasures = Some(number),
         Item::Progress(progress) => wants::advance(tx, *progress)?,
         Item::Reset { cursor, are_reused } => {
             wants::everything(tx, are_reused)?;

@@ -3,6 +3,7 @@
 //! The hub's messages arrive in the hub's order. A site remembers how far it has come in each conversation, so it notices a gap
 //! and asks for a fill. State is ignored for a message with an unconfirmed request, and asked for again afterwards.
 
+pub(super) mod header;
 pub(super) mod members;
 
 use std::collections::BTreeMap;
@@ -13,15 +14,13 @@ pub(crate) use self::members::forget_stay;
 use super::copies::{self, NewCopy};
 use super::{
     Arrival, Content, Header, MAX_LISTED, MessageCopy, MessageId, MessageState, Origin, Want, keys,
-    outbox, rejection_of, wants,
+    listed, outbox, positions, rejection_of, roster, wants,
 };
 use crate::command::Rejection;
 use crate::conversations::create::{self, NewConversation};
-use crate::conversations::keys::Names;
-use crate::conversations::query::DescriptionLookup as _;
-use crate::conversations::update::notify_changed;
-use crate::conversations::{Card, ConversationRecord, delete, index};
-use crate::governance::{self, GovernanceLookup as _};
+use crate::conversations::{ConversationKind, delete};
+use crate::files::awaited;
+use crate::governance::{GovernanceLookup as _, Switch};
 use crate::members::query::MemberLookup as _;
 use crate::messages::Message;
 use crate::messages::revise::{recall, visible_message};
@@ -35,7 +34,7 @@ use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::{Refusal, Tx};
 use crate::threads::IndexEntries;
 use crate::users::query::DeletionLookup as _;
-use crate::{Fault, conversations, planted};
+use crate::{Fault, planted};
 
 /// A conversation, and the site's name.
 type At<'a> = (&'a ConversationId, &'a SiteId);
@@ -53,6 +52,12 @@ pub struct Holding {
     pub is_orphan: bool,
     /// The first and last message whose copies may differ from the hub's, which could not send them. Each repair has these whole.
     pub withheld: Option<(u64, u64)>,
+    /// The last message that was skipped, which nobody has read here.
+    pub skipped_to: u64,
+    /// The site's sequence at which the [run](super::positions) of `last` begins.
+    pub run: u64,
+    /// Whether a legal hold covers it.
+    pub is_held: bool,
 }
 
 impl Holding {
@@ -86,7 +91,7 @@ pub(super) fn is_dropping(tx: &Tx<'_>, id: &ConversationId) -> Result<bool, Faul
 }
 
 /// The holding of a conversation that is not being dropped.
-fn live(tx: &Tx<'_>, id: &ConversationId) -> Result<Option<Holding>, Fault> {
+pub(super) fn live(tx: &Tx<'_>, id: &ConversationId) -> Result<Option<Holding>, Fault> {
     if is_dropping(tx, id)? { Ok(None) } else { holding(tx, id) }
 }
 
@@ -118,12 +123,14 @@ pub(super) fn orphan(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> 
     if !id.is_derived() && live(tx, id)?.is_some() && tx.member_set(id)?.len() == 0 {
         return begin_drop(tx, id);
     }
+    positions::forget(tx, id)?;
     // The next message starts a pair's conversation again.
     change(tx, id, |it| *it = Holding { is_orphan: !id.is_derived(), ..Holding::default() })
 }
 
 pub(super) fn forget_sequences(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
-    change(tx, id, |it| *it = Holding { first: 0, last: 0, is_new: false, ..*it })
+    positions::forget(tx, id)?;
+    change(tx, id, |it| *it = Holding { first: 0, last: 0, skipped_to: 0, is_new: false, ..*it })
 }
 
 pub(super) fn withhold(
@@ -140,7 +147,7 @@ pub(super) fn withhold(
 /// Returns how many messages it leaves out between those that the site has.
 pub(super) fn skip(tx: &mut Tx<'_>, id: &ConversationId, to: u64) -> Result<u64, Fault> {
     let Some(old) = live(tx, id)?.filter(|it| it.last < to) else { return Ok(0) };
-    put(tx, id, Holding { last: to, is_new: old.is_new && old.first == 0, ..old })?;
+    put(tx, id, Holding { last: to, skipped_to: to, is_new: old.is_new && old.first == 0, ..old })?;
     Ok(if old.first == 0 { 0 } else { to - old.last })
 }
 
@@ -156,50 +163,40 @@ pub(super) fn begin(tx: &mut Tx<'_>, at @ (id, _): At<'_>, header: Header) -> Re
             }
         }
         None => {
-            let empty = NewConversation::empty(header.kind);
-            match tx.head(id)? {
-                None => drop(create::insert_conversation(tx, id, empty)?),
-                Some(head) if head.deleted => drop(create::recreate(tx, id, empty)?),
-                Some(_) => {}
-            }
+            create_empty(tx, id, header.kind)?;
+            listed::forget(tx, id)?;
             // Without a fill, its members follow at once.
             let is_new = wants::of(tx, id)?.is_some();
             put(tx, id, Holding { is_new, ..Holding::default() })?;
         }
     }
-    Ok(describe(tx, at, header)?)
+    describe(tx, at, header)
 }
 
-pub(super) fn describe(tx: &mut Tx<'_>, at @ (id, _): At<'_>, header: Header) -> Result<(), Fault> {
-    if live(tx, id)?.is_none() {
-        return Ok(());
+/// Creates a conversation without members, unless the site has its empty shell.
+pub(super) fn create_empty(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    kind: ConversationKind,
+) -> Result<(), Refusal> {
+    let empty = NewConversation::empty(kind);
+    match tx.head(id)? {
+        None => drop(create::insert_conversation(tx, id, empty)?),
+        Some(head) if head.deleted => drop(create::recreate(tx, id, empty)?),
+        Some(_) => {}
     }
-    let Header { name, picture, data, pinned, terms, controls, retention, new_ttl_ms, .. } = header;
-    let pinned = pinned.iter().filter_map(|pin| copies::find(tx, at, pin).transpose());
+    Ok(())
+}
+
+pub(super) fn describe(tx: &mut Tx<'_>, at @ (id, _): At<'_>, new: Header) -> Result<(), Refusal> {
+    let Some(held) = live(tx, id)? else { return Ok(()) };
+    put(tx, id, Holding { is_held: new.is_held, ..held })?;
+    let pinned = new.pinned.iter().filter_map(|pin| copies::find(tx, at, pin).transpose());
     let pinned = pinned.map(|it| it.map(|message| message.seq)).collect::<Result<_, _>>()?;
-    let old_card = tx.card(id)?;
-    let mut card = Card { version: old_card.version, picture, data, pinned };
-    let slot = tx.conversation_slot(id)?;
-    let old = tx.hot.active.conversations[slot].record.clone();
-    if (&old.name, old.terms, &old_card, tx.controls(id)?) != (&name, terms, &card, controls) {
-        card.version += 1;
-        index::rename(
-            tx,
-            (Names::Conversations, id.as_str()),
-            old.name.as_deref(),
-            name.as_deref(),
-        )?;
-        metadata::put_value(tx, conversations::keys::card(id), Some(&card))?;
-        governance::replace_controls(tx, id, controls)?;
-        tx.load_members(slot)?;
-        tx.write(|to| {
-            to.change_conversation(slot, |record| {
-                *record = ConversationRecord { name, terms, ..old }
-            });
-            notify_changed(to, slot);
-        });
-    }
-    store_retention(tx, id, retention, new_ttl_ms)
+    members::remove_early(tx, id, &new.banned)?;
+    let (retention, new_ttl_ms) = (new.retention, new.new_ttl_ms);
+    header::store(tx, id, new, Some(pinned))?;
+    Ok(store_retention(tx, id, retention, new_ttl_ms)?)
 }
 
 pub(super) fn message(
@@ -216,7 +213,7 @@ pub(super) fn message(
     let is_due = arrival == Arrival::InOrder && seq > held.last;
     let is_next = is_due && seq == held.last + 1;
     let known = copies::find(tx, at, &message_id)?;
-    let mut is_stored = known.is_some();
+    let mut stored_as = known.as_ref().map(|it| it.seq);
     if let MessageState::Written { sender, written_at_ms, content } = state {
         // The hub has refused the recall. A tombstone stays one, so the message returns as the newest,
         // unless that would show it to a member who may not read it.
@@ -246,17 +243,15 @@ pub(super) fn message(
                     hidden_to: 0,
                 };
                 copies::append(tx, at, copy)?;
-                is_stored = true;
+                stored_as = tx.head(id)?.map(|head| head.tail);
             }
             _ => {}
         }
     }
-    if is_next && is_stored {
-        put(
-            tx,
-            id,
-            Holding { first: if held.first == 0 { seq } else { held.first }, last: seq, ..held },
-        )
+    if let Some(local) = stored_as.filter(|_| is_next) {
+        let run = positions::record(tx, (id, held), (local, seq))?;
+        let first = if held.first == 0 { seq } else { held.first };
+        put(tx, id, Holding { first, last: seq, run, ..held })
     } else if is_due {
         wants::fill(tx, id, Some(seq), None)
     } else {
@@ -309,6 +304,14 @@ fn update(
             copies::revise(tx, id, &old, new)?;
             old = shown(tx, id, old.seq)?.unwrap_or(old);
         }
+    }
+    // A bridge attaches its file later.
+    if old.files().is_empty() && !content.files.is_empty() {
+        let mut new = old.clone();
+        let files = awaited::attach(tx, (id, old.seq), &content.files, (&SiteId::hub(), None))?;
+        new.more.get_or_insert_default().extras.files = files;
+        copies::revise(tx, id, &old, new)?;
+        old = shown(tx, id, old.seq)?.unwrap_or(old);
     }
     copies::edit(tx, id, &old, content.text)
 }
@@ -372,6 +375,15 @@ pub(super) fn begin_drop(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fau
     if holding(tx, id)?.is_some() { wants::put(tx, &Want::Drop(id.clone())) } else { Ok(()) }
 }
 
+/// Removes the next members of a group that is being dropped.
+pub(super) fn dismiss(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Refusal> {
+    if !is_dropping(tx, id)? || id.is_derived() {
+        return Ok(());
+    }
+    let leaving = tx.members_after(id, None, MAX_LISTED)?.into_iter().map(|(user, _)| user);
+    members::remove(tx, id, &leaving.collect(), false)
+}
+
 /// Takes the next step of a drop. A group stays as an empty shell, which a later fill uses again.
 pub(super) fn purge(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Refusal> {
     if !is_dropping(tx, id)? || outbox::first_unconfirmed(tx, id)?.is_some() {
@@ -380,25 +392,25 @@ pub(super) fn purge(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Refusal>
     if id.is_derived() {
         delete::delete(tx, id)?;
     } else {
-        let leaving = tx.members_after(id, None, MAX_LISTED)?.into_iter().map(|(user, _)| user);
-        members::remove(tx, id, &leaving.collect(), false)?;
+        dismiss(tx, id)?;
+        if tx.member_set(id)?.len() > 0 {
+            return Ok(());
+        }
+        // The list has left it out while the site held it.
+        if tx.controls(id)?.is_on(Switch::Listed) || roster::hub_settings(tx)?.listing > 0 {
+            wants::put(tx, &Want::Listed(None))?;
+        }
+        header::clear(tx, id)?;
         let slot = tx.conversation_slot(id)?;
-        let name = tx.hot.active.conversations[slot].record.name.clone();
-        index::rename(tx, (Names::Conversations, id.as_str()), name.as_deref(), None)?;
-        metadata::put(tx, conversations::keys::card(id), None)?;
         tx.write(|to| {
             // The scan for retention frees the space.
-            to.change_conversation(slot, |record| {
-                (record.name, record.released.to) = (None, record.tail);
-            });
+            to.change_conversation(slot, |record| record.released.to = record.tail);
             let tail = to.active.conversations[slot].record.tail;
             to.record_messages(slot, 1, tail, true);
             to.journals.fewer_unread.push(id.clone(), to.thresholds);
         });
-        if tx.member_set(id)?.len() > 0 {
-            return Ok(());
-        }
     }
+    positions::forget(tx, id)?;
     metadata::put(tx, keys::holding(id), None)?;
     wants::remove(tx, &Want::Drop(id.clone()))?;
     // What came for it during the drop was ignored.
@@ -412,8 +424,17 @@ mod tests {
 
     #[test]
     fn a_holding_keeps_its_bytes() {
-        let holding =
-            Holding { first: 2, last: 3, is_new: true, is_orphan: false, withheld: Some((4, 5)) };
-        assert_eq!(encode(&holding), [1, 2, 3, 1, 0, 1, 4, 5]);
+        let (withheld, skipped_to, run) = (Some((4, 5)), 6, 7);
+        let holding = Holding {
+            first: 2,
+            last: 3,
+            is_new: true,
+            is_orphan: false,
+            withheld,
+            skipped_to,
+            run,
+            is_held: true,
+        };
+        assert_eq!(encode(&holding), [1, 2, 3, 1, 0, 1, 4, 5, 6, 7, 1]);
     }
 }

@@ -9,9 +9,13 @@
 //! | `export` | hub | reads the state that goes down |
 //! | `link` | site | its record of the hub |
 //! | `outbox` | site | decides which commands run, and records those that go up |
+//! | `changes` | site | applies the writes other than messages, until the hub has decided them |
+//! | `holds` | site | keeps for the hub what a legal hold covers |
 //! | `refusals` | site | what the hub has refused |
 //! | `wants` | site | what it has yet to ask the hub for |
 //! | `mirror`, `roster` | site | apply the hub's conversations, and its users |
+//! | `positions` | site | translates read positions between the two orders |
+//! | `listed` | site | the open conversations that it lacks |
 
 mod items;
 pub(crate) mod copies;
@@ -20,28 +24,35 @@ pub(crate) mod relayed;
 mod export;
 pub(crate) mod link;
 mod outbox;
+mod changes;
+mod holds;
 mod refusals;
 mod wants;
 mod mirror;
 mod roster;
+mod positions;
+mod listed;
 mod keys;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::copies::{FILES_KEY, MessageId, Origin};
+pub use self::copies::{MessageId, Origin};
 pub use self::export::Event;
+pub(crate) use self::holds::keep_lost;
 pub use self::items::{
-    AccountChange, Action, Arrival, Content, Header, Item, MemberState, MessageCopy, MessageState,
-    NewGroup, Outcome, Person, Position, Progress, Request, Roster, Text,
+    Action, Arrival, Change, Content, Erasure, Header, Item, Listed, Lost, MemberState,
+    MessageCopy, MessageState, NewGroup, Outcome, Person, Position, Progress, Request, Roster,
+    Text,
 };
 pub use self::link::{Link, Trouble};
+pub(crate) use self::listed::is_only_listed;
 pub use self::mirror::Holding;
 pub(crate) use self::mirror::forget_stay;
 pub(crate) use self::outbox::first_unconfirmed;
 pub use self::refusals::{Refused, RefusedAction};
 pub use self::registry::{Contact, Moment, Secret, Site, SiteChange, SiteState};
 pub use self::relayed::Relayed;
-pub use self::wants::{Fill, Stage, Want};
+pub use self::wants::{Fill, Stage, Subject, Want};
 use crate::command::{Attempt, Command, Rejection, Reply};
 use crate::model::{ClientId, SiteId, UserId};
 use crate::retention::Retention;
@@ -81,6 +92,14 @@ impl Place {
 
 fn stored_place(store: &impl Lookup) -> Result<Place, Fault> {
     store.decoded_or_default("a cluster's part in its sites", &keys::place())
+}
+
+pub(crate) fn is_site(store: &impl Lookup) -> Result<bool, Fault> {
+    Ok(matches!(place(store)?, Place::Site(_)))
+}
+
+fn place(store: &impl Lookup) -> Result<Place, Fault> {
+    store.in_hot(|hot| hot.place.clone()).map_or_else(|| stored_place(store), Ok)
 }
 
 /// The cluster's part, which every command needs, so the ledger keeps it.
@@ -147,6 +166,19 @@ fn advance_logical_time(tx: &mut Tx<'_>) {
     tx.write(|to| to.record_request(ticket, DedupOutcome::Revised { seq: 0 }));
 }
 
+/// A site creates no users.
+fn require_users<'a>(
+    tx: &Tx<'_>,
+    users: impl IntoIterator<Item = &'a UserId>,
+) -> Result<(), Refusal> {
+    for user in users.into_iter().take(crate::members::MAX_MEMBERS_PER_COMMAND) {
+        if user.is_feed() || tx.user(user)?.is_none() {
+            return Err(Rejection::NotFound(format!("user {user}")).into());
+        }
+    }
+    Ok(())
+}
+
 fn require(condition: bool, reason: &str) -> Result<(), Rejection> {
     if condition { Ok(()) } else { Err(Rejection::BadRequest(reason.to_owned())) }
 }
@@ -163,10 +195,10 @@ fn rejection_of<T>(result: Result<T, Refusal>) -> Result<Result<T, Rejection>, F
 impl View<'_> {
     /// This cluster's part.
     pub fn place(&self) -> Result<Place, Fault> {
-        self.in_hot(|hot| hot.place.clone()).map_or_else(|| stored_place(self), Ok)
+        place(self)
     }
 
     pub fn is_site(&self) -> Result<bool, Fault> {
-        Ok(matches!(self.place()?, Place::Site(_)))
+        is_site(self)
     }
 }

@@ -2,26 +2,28 @@
 //!
 //! This happens in `apply`, so no caller can write past the outbox. A record refers to its message and has no text, so a
 //! recall erases it. Confirmed records stay for [`CONFIRMED_KEPT_MS`], for a hub that is restored from a backup.
+//! Such a hub gets no [change](super::changes) again, since that could bring back a member whom it has removed since.
+
+mod requests;
 
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use super::link::{self, Link};
-use super::registry::numbered;
 use super::{
-    Action, DAY_MS, MAX_LISTED, MessageId, NewGroup, Position, Request, copies, export, keys,
-    mirror, require, roster,
+    Action, DAY_MS, Lost, MAX_LISTED, NewGroup, Position, Want, changes, export, keys, mirror,
+    require, require_users, roster, wants,
 };
 use crate::Fault;
 use crate::command::{Actor, Command, Rejection, Reply};
 use crate::conversations::ConversationKind;
 use crate::conversations::direct::Direct as _;
-use crate::files::{FileCommand, Files};
+use crate::files::FileCommand;
 use crate::members::MAX_MEMBERS_PER_COMMAND;
-use crate::members::query::MemberLookup;
+use crate::members::query::MemberLookup as _;
 use crate::messages::{Amendment, PostRequest, Revision, Target, Tone};
 use crate::model::{ConversationId, SiteId, UserId};
-use crate::retention::retained::Retained as _;
+use crate::retention::{self, Retention};
 use crate::store::keys::{last_number, with_number};
 use crate::store::lookup::Lookup;
 use crate::store::metadata::{self, Metadata as _};
@@ -36,12 +38,15 @@ const CONFIRMED_KEPT_MS: u64 = 35 * DAY_MS;
 pub(super) struct Record {
     pub(super) user: UserId,
     pub(super) conversation: ConversationId,
-    /// Its message; 0 for a creation.
+    /// Its message; 0 for a creation or a change.
     pub(super) seq: u64,
     pub(super) at_ms: u64,
     pub(super) kind: Kind,
     /// The hash of the position after it.
     hash: u64,
+    /// A creation or a change as it was made. Like `lost`, it is removed once it is confirmed.
+    pub(super) whole: Option<Box<Action>>,
+    pub(super) lost: Option<Box<Lost>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +56,7 @@ pub(super) enum Kind {
     Recall,
     React(CompactString, bool),
     Create,
+    Change,
 }
 
 /// A write that is to go up, before it has run.
@@ -63,6 +69,20 @@ struct Write {
 
 /// Runs a command at a site.
 pub(super) fn apply(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal> {
+    if let Command::ReadPrivately { user, conversation, .. } = command.unguarded() {
+        let (user, id, before) = (user.clone(), conversation.clone(), tx.ledger.state.digest);
+        let reply = command.apply(tx)?;
+        if let Reply::Read { seq } = reply
+            && tx.ledger.state.digest != before
+            && roster::is_person(tx, &user)?
+        {
+            wants::put(tx, &Want::Read(id, user, seq))?;
+        }
+        return Ok(reply);
+    }
+    if let Some(author) = changes::author(tx, command.unguarded())? {
+        return changes::apply(tx, author, command);
+    }
     let Some(Write { user, at, kind }) = classify(tx, command.unguarded())? else {
         return command.apply(tx);
     };
@@ -79,17 +99,51 @@ pub(super) fn apply(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal>
         (_, Some(at)) => at,
     };
     mirror::hold_own(tx, &conversation)?;
-    let (mut link, at_ms) = (link::load(tx)?, tx.now_ms());
-    link.written = link.written.after(&user, &conversation, at_ms);
-    let Position { count, hash } = link.written;
-    metadata::put_value(tx, keys::unconfirmed(&conversation, seq), Some(&count))?;
-    let record = Record { user, conversation, seq, at_ms, kind, hash };
-    metadata::put_value(tx, with_number(keys::outbox(), count), Some(&record))?;
-    link::put(tx, &link)?;
+    let whole = match kind {
+        Kind::Create => creation_of(tx, (&conversation, &link::load(tx)?.name))?,
+        _ => None,
+    };
+    let number = append(tx, (user, conversation.clone(), seq), kind, whole)?;
+    metadata::put_value(tx, keys::unconfirmed(&conversation, seq), Some(&number))?;
     Ok(reply)
 }
 
-/// `None` for a command that only concerns this cluster. A new command does not compile until it is listed here.
+/// Appends a record, and returns its number.
+pub(super) fn append(
+    tx: &mut Tx<'_>,
+    (user, conversation, seq): (UserId, ConversationId, u64),
+    kind: Kind,
+    whole: Option<Action>,
+) -> Result<u64, Refusal> {
+    let (mut link, at_ms, whole) = (link::load(tx)?, tx.now_ms(), whole.map(Box::new));
+    link.written = link.written.after(&user, &conversation, at_ms);
+    let Position { count, hash } = link.written;
+    put(tx, count, &Record { user, conversation, seq, at_ms, kind, hash, whole, lost: None })?;
+    link::put(tx, &link)?;
+    Ok(count)
+}
+
+pub(super) fn put(tx: &mut Tx<'_>, number: u64, record: &Record) -> Result<(), Fault> {
+    metadata::put_value(tx, with_number(keys::outbox(), number), Some(record))
+}
+
+/// The request that creates a conversation as it is now.
+fn creation_of(
+    store: &impl Lookup,
+    at @ (id, _): (&ConversationId, &SiteId),
+) -> Result<Option<Action>, Fault> {
+    let Some(conversation) = store.conversation(id)? else { return Ok(None) };
+    let mut header = export::header(store, at, &conversation)?;
+    // The default is no choice, and the hub's may have changed.
+    if retention::default::stored(store)?.is_some_and(|it| it.retention == header.retention) {
+        header.retention = Retention::Forever;
+    }
+    let members = store.members_after(id, None, MAX_MEMBERS_PER_COMMAND + 1)?;
+    let members: Vec<_> = members.into_iter().map(|(user, _)| user).collect();
+    Ok((!members.is_empty()).then(|| Action::Create(Box::new(NewGroup { header, members }))))
+}
+
+/// For a command that is no [change](changes). `None` if it only concerns this cluster. A new command does not compile until it is listed here.
 fn classify(tx: &Tx<'_>, command: &Command) -> Result<Option<Write>, Refusal> {
     use Command::*;
     let write = |user: &UserId, id: &ConversationId, seq, kind| {
@@ -99,8 +153,7 @@ fn classify(tx: &Tx<'_>, command: &Command) -> Result<Option<Write>, Refusal> {
         Send { sender: user, target, .. } => return send(tx, user, target),
         Post { user, payload, .. } | PostKeepingUnread { user, payload, .. } => match payload {
             PostRequest::Message { target, extras, .. }
-                if extras.files == Files::None
-                    && matches!(extras.tone, Tone::Normal | Tone::Silent) =>
+                if matches!(extras.tone, Tone::Normal | Tone::Silent) =>
             {
                 return send(tx, user, target);
             }
@@ -127,15 +180,16 @@ fn classify(tx: &Tx<'_>, command: &Command) -> Result<Option<Write>, Refusal> {
         {
             return creation(tx, &new.owner, new.kind, &new.members);
         }
+        // `apply` has taken it.
+        ReadPrivately { .. } => true,
         SignIn { user, .. } => return roster::check_person(tx, user).map(|()| None),
-        SetMetadata { about, .. } => {
-            !matches!(about, MetadataKey::User(_) | MetadataKey::IncomingWebhook(_))
-                && *about != MetadataKey::policies()
-        }
+        SetMetadata { about, .. } => *about != MetadataKey::policies(),
         ChangeAccess { change, .. } => matches!(change, AccessChange::SignOut { .. }),
         SetWebhook { settings, .. } => settings.user.is_none(),
         DeliverFull { answers, .. } => answers.is_empty(),
-        File(command) => !matches!(command, FileCommand::Begin { .. }),
+        File(FileCommand::Begin { owner, .. }) => {
+            return roster::check_person(tx, owner).map(|()| None);
+        }
         CreateGoverned { .. }
         | AddMembers { .. }
         | RemoveMembers { .. }
@@ -165,7 +219,7 @@ fn classify(tx: &Tx<'_>, command: &Command) -> Result<Option<Write>, Refusal> {
         RegisterDevice { .. }
         | RemoveDevice { .. }
         | Acknowledge { .. }
-        | ReadPrivately { .. }
+        | File(_)
         | SetPreferences { .. }
         | NotifyOfMentions { .. }
         | Seen(_)
@@ -225,7 +279,6 @@ fn send(tx: &Tx<'_>, user: &UserId, target: &Target) -> Result<Option<Write>, Re
     Ok(Some(Write { user: user.clone(), at: Some((id, 0)), kind: Kind::Send }))
 }
 
-/// A site creates no users.
 fn creation(
     tx: &Tx<'_>,
     owner: &UserId,
@@ -234,11 +287,7 @@ fn creation(
 ) -> Result<Option<Write>, Refusal> {
     let peer = (kind == ConversationKind::Direct)
         .then(|| members.iter().find(|it| *it != owner).unwrap_or(owner));
-    for user in members.iter().take(MAX_MEMBERS_PER_COMMAND) {
-        if tx.user(user)?.is_none() {
-            return Err(Rejection::NotFound(format!("user {user}")).into());
-        }
-    }
+    require_users(tx, members)?;
     let at = peer.map(|peer| (ConversationId::direct(owner, peer), 0));
     Ok(Some(Write { user: owner.clone(), at, kind: Kind::Create }))
 }
@@ -268,13 +317,22 @@ fn position(store: &impl Lookup, link: &Link, count: u64) -> Result<Option<Posit
     Ok(record(store, count)?.map(|record| Position { count, hash: record.hash }))
 }
 
+/// The number of the last unconfirmed request about a message.
+pub(super) fn last_unconfirmed(
+    store: &impl Lookup,
+    id: &ConversationId,
+    seq: u64,
+) -> Result<Option<u64>, Fault> {
+    store.decoded("an unconfirmed request", &keys::unconfirmed(id, seq))
+}
+
 /// Whether a request about this message, or with 0 the conversation's creation, is unconfirmed.
 pub(super) fn is_unconfirmed(
     store: &impl Lookup,
     id: &ConversationId,
     seq: u64,
 ) -> Result<bool, Fault> {
-    Ok(store.metadata_at(&keys::unconfirmed(id, seq))?.is_some())
+    Ok(last_unconfirmed(store, id, seq)?.is_some())
 }
 
 /// The first message of a conversation with an unconfirmed request; 0 for its creation.
@@ -293,9 +351,11 @@ pub(super) fn confirm(tx: &mut Tx<'_>, link: &mut Link, count: u64) -> Result<()
     link.replays_to = link.replays_to.max(count);
     for number in from + 1..=count {
         let Some(record) = record(tx, number)? else { continue };
-        let key = keys::unconfirmed(&record.conversation, record.seq);
-        if tx.decoded("an unconfirmed request", &key)? == Some(number) {
-            metadata::put(tx, key, None)?;
+        if last_unconfirmed(tx, &record.conversation, record.seq)? == Some(number) {
+            metadata::put(tx, keys::unconfirmed(&record.conversation, record.seq), None)?;
+        }
+        if record.whole.is_some() || record.lost.is_some() {
+            put(tx, number, &Record { whole: None, lost: None, ..record })?;
         }
     }
     Ok(trim(tx, link)?)
@@ -329,75 +389,6 @@ impl View<'_> {
     pub fn request_at(&self, number: u64) -> Result<Option<(ConversationId, u64)>, Fault> {
         Ok(record(self, number)?.map(|record| (record.conversation, record.at_ms)))
     }
-
-    /// The next unconfirmed requests, with their messages as they are now. They end once they have `max_bytes`.
-    pub fn outbox(
-        &self,
-        link: &Link,
-        max_bytes: usize,
-        now_ms: u64,
-    ) -> Result<Vec<Request>, Fault> {
-        let (mut requests, mut bytes) = (Vec::new(), 0);
-        for (_, record) in numbered::<Record>(self, keys::outbox(), link.confirmed.count)? {
-            let action = self.action(&link.name, &record, now_ms)?.unwrap_or(Action::Nothing);
-            let Record { user, conversation, at_ms, .. } = record;
-            let request = Request { user, conversation, at_ms, action };
-            bytes += crate::codec::encoded_len(&request);
-            requests.push(request);
-            if bytes >= max_bytes {
-                break;
-            }
-        }
-        Ok(requests)
-    }
-
-    fn action(
-        &self,
-        place: &SiteId,
-        record: &Record,
-        now_ms: u64,
-    ) -> Result<Option<Action>, Fault> {
-        let Record { user, conversation: id, seq, kind, .. } = record;
-        let Some(conversation) = self.conversation(id)? else { return Ok(None) };
-        let members = || MemberLookup::members_after(self, id, None, MAX_MEMBERS_PER_COMMAND + 1);
-        if *kind == Kind::Create {
-            let header = export::header(self, (id, place), &conversation)?;
-            let members: Vec<_> = members()?.into_iter().map(|(user, _)| user).collect();
-            return Ok((!members.is_empty())
-                .then(|| Action::Create(Box::new(NewGroup { header, members }))));
-        }
-        let stored = self.remaining_messages(id, *seq, *seq)?.pop();
-        let Some(message) = stored.filter(|_| *seq > conversation.gone_to()) else {
-            return Ok(None);
-        };
-        let message_id = MessageId::of(&message, place);
-        let is_shown =
-            conversation.lifetimes().with_effective_expiry(message.clone()).is_shown(now_ms);
-        Ok(match kind {
-            Kind::Recall => Some(Action::Recall(message_id)),
-            // Its tombstone keeps the thread that it has started.
-            Kind::Send if is_shown || message.is_recalled() && message.origin().is_none() => {
-                let peer = match id.is_derived() {
-                    true => members()?
-                        .into_iter()
-                        .map(|it| it.0)
-                        .find(|it| it != user)
-                        .or(Some(user.clone())),
-                    false => None,
-                };
-                let content = copies::content_of(self, (id, place), &message, now_ms)?;
-                Some(Action::Send { seq: message_id.seq, hash: message_id.hash, peer, content })
-            }
-            Kind::Edit if is_shown => Some(Action::Edit(message_id, copies::text_of(&message))),
-            Kind::React(reaction, on) if is_shown => {
-                Some(Action::React { id: message_id, reaction: reaction.clone(), on: *on })
-            }
-            Kind::Edit | Kind::React(..) if message.is_recalled() => {
-                Some(Action::Erased(message_id))
-            }
-            _ => None,
-        })
-    }
 }
 
 #[cfg(test)]
@@ -413,11 +404,21 @@ mod tests {
             (Kind::Recall, &[2]),
             (Kind::React("a".into(), true), &[3, 1, b'a', 1]),
             (Kind::Create, &[4]),
+            (Kind::Change, &[5]),
         ];
         for (kind, bytes) in kinds {
             let (user, conversation) = ("u".parse().unwrap(), "g".parse().unwrap());
-            let record = Record { user, conversation, seq: 2, at_ms: 3, kind, hash: 4 };
-            assert_eq!(encode(&record), [&[1, 1, b'u', 1, b'g', 2, 3], bytes, &[4]].concat());
+            let record = Record {
+                user,
+                conversation,
+                seq: 2,
+                at_ms: 3,
+                kind,
+                hash: 4,
+                whole: None,
+                lost: None,
+            };
+            assert_eq!(encode(&record), [&[1, 1, b'u', 1, b'g', 2, 3], bytes, &[4, 0, 0]].concat());
         }
     }
 }

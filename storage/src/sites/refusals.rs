@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use super::link::Link;
 use super::outbox::{self, Kind};
 use super::registry::numbered;
-use super::{KEPT_MS, MAX_LISTED, MessageId, Origin, Outcome, Want, keys, mirror, wants};
+use super::{
+    Action, Change, KEPT_MS, MAX_LISTED, MessageId, Origin, Outcome, Want, keys, mirror, wants,
+};
 use crate::Fault;
 use crate::messages::Message;
 use crate::messages::revise::{recall, visible_message};
@@ -42,6 +44,38 @@ pub enum RefusedAction {
     Recall,
     React,
     Create,
+    Add,
+    Remove,
+    Leave,
+    Join,
+    Describe,
+    Pin,
+    Profile,
+    Relate,
+    Report,
+    RemoveFile,
+}
+
+impl RefusedAction {
+    fn of(change: &Change) -> Self {
+        match change {
+            Change::Add(_) => Self::Add,
+            Change::Remove(_) => Self::Remove,
+            Change::Leave => Self::Leave,
+            Change::Join => Self::Join,
+            Change::Describe { .. } => Self::Describe,
+            Change::Pin(..) => Self::Pin,
+            Change::Profile(..) => Self::Profile,
+            Change::Relate(..) => Self::Relate,
+            Change::ReportUser { .. } | Change::ReportMessage { .. } => Self::Report,
+            Change::RemoveFile(_) => Self::RemoveFile,
+        }
+    }
+
+    /// Whether [`Refused::conversation`] is a real one. A report may have none.
+    pub fn is_in_conversation(self) -> bool {
+        !matches!(self, Self::Profile | Self::Relate | Self::Report | Self::RemoveFile)
+    }
 }
 
 /// Applies the outcome of an unconfirmed request.
@@ -53,7 +87,7 @@ pub(super) fn record(
 ) -> Result<(), Fault> {
     let key = with_number(keys::refusals(), number);
     let Some(record) = outbox::record(tx, number)? else { return Ok(()) };
-    let outbox::Record { user, conversation: id, seq, at_ms, kind, .. } = record;
+    let outbox::Record { user, conversation: id, seq, at_ms, kind, whole, .. } = record;
     let head = tx.head(&id)?;
     let shown = head.map(|head| visible_message(tx, &id, &head, seq)).transpose()?.flatten();
     let is_refused = outcome != Outcome::Adjusted;
@@ -71,7 +105,8 @@ pub(super) fn record(
             tombstone.more.get_or_insert_default().extras.origin = Some(Box::new(origin));
             recall_visibly(tx, &id, old, &tombstone)?;
         }
-        (Kind::Send, None) => {}
+        // The site asks for the state after each change.
+        (Kind::Send, None) | (Kind::Change, _) => {}
         _ => wants::put(tx, &Want::Message(id.clone(), seq))?,
     }
     let (reason, keeps_text) = match outcome {
@@ -91,6 +126,10 @@ pub(super) fn record(
         Kind::Recall => RefusedAction::Recall,
         Kind::React(..) => RefusedAction::React,
         Kind::Create => RefusedAction::Create,
+        Kind::Change => match whole.as_deref() {
+            Some(Action::Change(change)) => RefusedAction::of(change),
+            _ => return Ok(()),
+        },
     };
     let deletion = tx.deletion(&user)?;
     let has_text = keeps_text && deletion.is_none() && matches!(kind, Kind::Send | Kind::Edit);

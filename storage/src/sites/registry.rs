@@ -5,11 +5,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AccountChange, KEPT_MS, MAX_LISTED, MAX_SITE_PEOPLE, MAX_SITES, Outcome, Place, Position, keys,
+    Erasure, KEPT_MS, MAX_LISTED, MAX_SITE_PEOPLE, MAX_SITES, Outcome, Place, Position, keys,
     require, set_place,
 };
 use crate::Fault;
 use crate::command::{Command, Rejection, Reply};
+use crate::files::{FileId, awaited};
 use crate::model::{SiteId, UserId};
 use crate::store::View;
 use crate::store::apply::{check_size, restored};
@@ -17,9 +18,8 @@ use crate::store::keys::{after_prefix, last_number, with_number};
 use crate::store::lookup::Lookup;
 use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::{Refusal, Tx};
-use crate::users::access::AccessLookup as _;
 use crate::users::query::DeletionLookup as _;
-use crate::users::{AccessChange, Deletion, UserKind};
+use crate::users::{AccessChange, Deletion};
 use crate::webhooks::{FeedLimits, feed};
 
 /// A random secret, or its hash.
@@ -75,8 +75,8 @@ pub struct Contact {
     pub cursor: u64,
     /// The hash of its [`Roster`](super::Roster).
     pub roster: u64,
-    /// The newest [`AccountChange`] that it has.
-    pub accounts: u64,
+    /// The newest [`Erasure`] that it has.
+    pub erasures: u64,
     /// Its unconfirmed requests, and the age of the oldest in milliseconds.
     pub backlog: (u64, u64),
     /// How far its clock is ahead, in milliseconds.
@@ -117,6 +117,8 @@ pub enum SiteChange {
     },
     /// Removes a revoked site. Its name is then free for an empty cluster.
     Forget,
+    /// The site no longer has a file whose bytes the hub awaits.
+    Lacks(FileId),
 }
 
 /// When a person was removed. The record stays until the site is settled after that, since its outbox may have more.
@@ -186,7 +188,6 @@ pub(crate) fn change(tx: &mut Tx<'_>, name: &SiteId, change: SiteChange) -> Resu
             join(tx, name, &mut site, key, position)?;
         }
         SiteChange::Add(users) => {
-            require(!is_revoked, "this site is revoked")?;
             add(tx, name, &users)?;
         }
         SiteChange::Remove(users) => {
@@ -211,6 +212,7 @@ pub(crate) fn change(tx: &mut Tx<'_>, name: &SiteId, change: SiteChange) -> Resu
             site.contact = Contact { stopped_at_ms, ..contact };
             settled.map_or(Ok(()), |settled| settle(tx, name, &mut site, settled))?;
         }
+        SiteChange::Lacks(file) => awaited::give_up(tx, name, file)?,
         SiteChange::Forget => {
             require(is_revoked, "only a revoked site can be forgotten")?;
             forget(tx, name)?;
@@ -234,7 +236,7 @@ fn join(
     site.lost_since_ms = site.key.filter(|_| position.is_none()).map(|_| site.settled.at_ms);
     if position.is_none() {
         site.settled = now;
-        site.contact.accounts = last_account_change(tx)?;
+        site.contact.erasures = last_erasure(tx)?;
     }
     (site.contact.at_ms, site.contact.stopped_at_ms) = (now.at_ms, None);
     (site.position, site.replays_to_ms) = (position.unwrap_or_default(), site.written_ms);
@@ -245,18 +247,24 @@ fn join(
     Ok(())
 }
 
-/// After the last site, no cursor is left that counts the changes of accounts. The feed stays, since others may read it.
+/// After the last site, no cursor is left that counts the erasures. The feed stays, since others may read it.
 fn forget(tx: &mut Tx<'_>, name: &SiteId) -> Result<(), Fault> {
     metadata::forget_all(tx, keys::outcomes(name))?;
     metadata::put(tx, keys::site(name), None)?;
+    for due in awaited::due(tx, name, usize::MAX)?.0 {
+        awaited::give_up(tx, name, due.id)?;
+    }
     if all(tx)?.is_empty() {
-        metadata::forget_all(tx, keys::account_changes())?;
+        metadata::forget_all(tx, keys::erasures())?;
+        metadata::put(tx, keys::listing_version(), None)?;
         set_place(tx, Place::Alone)?;
     }
     Ok(())
 }
 
 fn check_people(store: &impl Lookup, name: &SiteId, users: &[UserId]) -> Result<(), Refusal> {
+    let is_revoked = site(store, name)?.is_some_and(|it| it.state == SiteState::Revoked);
+    require(!is_revoked, &format!("this site is revoked; run `roost site invite {name}` first"))?;
     check_size("people in one command", users.len(), MAX_SITE_PEOPLE)?;
     let staying = people(store, name)?.into_iter().filter(|(_, removed)| removed.is_none());
     let all: std::collections::BTreeSet<_> = staying.map(|it| it.0).chain(users.to_vec()).collect();
@@ -265,10 +273,6 @@ fn check_people(store: &impl Lookup, name: &SiteId, users: &[UserId]) -> Result<
         if user.is_feed() || store.user(user)?.is_none() || store.deletion(user)?.is_some() {
             return Err(Rejection::NotFound(format!("user {user}")).into());
         }
-        require(
-            !store.access(user)?.is_guest(),
-            &format!("{user} is a guest, and a site has none"),
-        )?;
     }
     Ok(())
 }
@@ -311,10 +315,31 @@ fn settle(tx: &mut Tx<'_>, name: &SiteId, site: &mut Site, settled: Moment) -> R
     Ok(())
 }
 
-fn last_account_change(store: &impl Lookup) -> Result<u64, Fault> {
-    let prefix = keys::account_changes();
+fn last_erasure(store: &impl Lookup) -> Result<u64, Fault> {
+    let prefix = keys::erasures();
     let last = store.metadata_before(&prefix, after_prefix(prefix.clone()), 1)?.pop();
     last.map_or(Ok(0), |(key, _)| last_number(&key))
+}
+
+/// Lists an erasure for the sites, if this is a hub.
+pub(crate) fn record_erasure(tx: &mut Tx<'_>, erasure: &Erasure) -> Result<(), Fault> {
+    if tx.ledger.place != Some(Place::Hub) {
+        return Ok(());
+    }
+    let key = with_number(keys::erasures(), last_erasure(tx)? + 1);
+    metadata::put_value(tx, key, Some(erasure))
+}
+
+pub(super) fn listing_version(store: &impl Lookup) -> Result<u64, Fault> {
+    store.decoded_or_default("the version of the open conversations", &keys::listing_version())
+}
+
+/// Has a hub's sites copy the list of open conversations again.
+pub(crate) fn record_listing(tx: &mut Tx<'_>) -> Result<(), Fault> {
+    if tx.ledger.place != Some(Place::Hub) {
+        return Ok(());
+    }
+    metadata::put_value(tx, keys::listing_version(), Some(&(listing_version(tx)? + 1)))
 }
 
 /// Lists a user's deletion for the sites, or with `None` the release of its name.
@@ -326,9 +351,7 @@ pub(crate) fn record_account(
     if tx.ledger.place != Some(Place::Hub) {
         return Ok(());
     }
-    let key = with_number(keys::account_changes(), last_account_change(tx)? + 1);
-    let change = AccountChange { user: user.clone(), deletion: deletion.cloned() };
-    metadata::put_value(tx, key, Some(&change))?;
+    record_erasure(tx, &Erasure::User(user.clone(), deletion.cloned()))?;
     for (name, _) in all(tx)? {
         match deletion {
             Some(_) => remove(tx, &name, user)?,
@@ -345,15 +368,6 @@ pub(super) fn check_command(tx: &Tx<'_>, command: &Command) -> Result<(), Refusa
     match command {
         Command::Feed { retention_limits: None } => {
             require(linked()?.next().is_none(), "sites need the feed")?;
-        }
-        Command::SetKind { user, kind: Some(UserKind::Guest { .. }) } => {
-            for (name, _) in linked()? {
-                let removed =
-                    tx.decoded::<RemovedMs>("a site's person", &keys::person_of(&name, user))?;
-                let reason =
-                    format!("a site has no guests; first run `roost site remove {name} {user}`");
-                require(removed != Some(None), &reason)?;
-            }
         }
         Command::RestoreUser { user }
         | Command::ChangeAccess { user, change: AccessChange::Restore, .. } => {
@@ -410,8 +424,8 @@ impl View<'_> {
     }
 
     /// The next changes of accounts, with their numbers.
-    pub fn account_changes(&self, after: u64) -> Result<Vec<(u64, AccountChange)>, Fault> {
-        numbered(self, keys::account_changes(), after)
+    pub fn erasures_after(&self, after: u64) -> Result<Vec<(u64, Erasure)>, Fault> {
+        numbered(self, keys::erasures(), after)
     }
 
     /// The next outcomes of a site's requests, with their numbers: at most [`MAX_LISTED`].

@@ -2,18 +2,21 @@
 //!
 //! The site's position advances in the same command, also on a refusal. So each request is decided once, however late it comes.
 
+mod changes;
+
 use serde::{Deserialize, Serialize};
 
 use super::copies::{self, NewCopy};
 use super::registry::{self, Secret, Site, SiteState};
 use super::{
-    Action, Content, MessageId, NewGroup, Origin, Outcome, Position, Request, Text, keys,
-    rejection_of, require,
+    Action, Content, Lost, MessageId, NewGroup, Origin, Outcome, Position, Request, Text,
+    advance_logical_time, keys, rejection_of, require,
 };
 use crate::command::{Attempt, Reach, Rejection, Reply};
 use crate::conversations::create::{self, NewConversation};
 use crate::conversations::direct::Direct as _;
 use crate::conversations::{ConversationKind, Creation, Details};
+use crate::files::{FileCopy, Holder, awaited};
 use crate::governance::{Governance, GovernanceLookup as _};
 use crate::imports::record::check_not_held;
 use crate::members::query::MemberLookup as _;
@@ -23,7 +26,7 @@ use crate::members::rights::{
 use crate::members::{Role, consent};
 use crate::messages::revise::{recall, visible_message};
 use crate::messages::send::check_content;
-use crate::messages::{Extras, Message, Tone};
+use crate::messages::{Extras, Message, MessageDetails, Tone};
 use crate::model::{ClientId, ConversationId, SiteId, UserId};
 use crate::planted::Bug;
 use crate::retention::Retention;
@@ -33,7 +36,7 @@ use crate::store::metadata;
 use crate::store::tx::{Head, Refusal, Tx};
 use crate::users::access::AccessLookup as _;
 use crate::users::query::DeletionLookup as _;
-use crate::{Fault, planted, reactions};
+use crate::{Fault, legal_holds, planted, reactions};
 
 /// The payload of a `Command::FromSite`. It is rejected as `Changed` unless the site has this credential and position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +53,7 @@ impl Relayed {
     pub(crate) fn reach(&self) -> Reach<'_> {
         match &self.request.action {
             Action::Create(group) => Reach::Users(group.members.len() + 1),
+            Action::Change(change) => change.reach(&self.request.conversation),
             _ => Reach::Members(&self.request.conversation),
         }
     }
@@ -60,7 +64,7 @@ pub(crate) fn apply(tx: &mut Tx<'_>, relayed: Relayed) -> Result<Reply, Refusal>
     let is_next =
         |it: &Site| (it.state, it.key, it.position) == (SiteState::Joined, Some(key), after);
     let mut site = registry::site(tx, &name)?.filter(is_next).ok_or(Rejection::Changed)?;
-    let Request { user, conversation, at_ms, action } = request;
+    let Request { user, conversation, at_ms, action, lost } = request;
     let position = after.after(&user, &conversation, at_ms);
     let writer = Writer { site: (&name, &site), user: &user, id: &conversation, at_ms };
     let outcome = match verdict {
@@ -83,6 +87,9 @@ pub(crate) fn apply(tx: &mut Tx<'_>, relayed: Relayed) -> Result<Reply, Refusal>
             }
         },
     };
+    if let Some(lost) = lost {
+        let _ = rejection_of(writer.preserve(tx, *lost))?;
+    }
     if let Some(outcome) = outcome {
         site.refused += u64::from(outcome != Outcome::Adjusted);
         let (key, now_ms) = (with_number(keys::outcomes(&name), position.count), tx.now_ms());
@@ -123,7 +130,8 @@ impl Writer<'_> {
 
     /// Returns whether the request took effect as it was.
     fn run(self, tx: &mut Tx<'_>, action: Action) -> Result<bool, Refusal> {
-        let is_change = matches!(action, Action::Edit(..) | Action::React { .. });
+        let is_change =
+            matches!(action, Action::Edit(..) | Action::React { .. } | Action::Change(_));
         if is_change && self.at_ms <= self.site.1.replays_to_ms {
             return Err(forbidden(
                 "it is older than what the hub had before the site joined again",
@@ -133,6 +141,7 @@ impl Writer<'_> {
             return Ok(true);
         }
         self.check_person(tx)?;
+        awaited::check(action.files())?;
         match action {
             Action::Nothing => {}
             Action::Send { seq, hash, peer, content } => {
@@ -160,6 +169,7 @@ impl Writer<'_> {
                 return Err(forbidden("its message was recalled before it left the site"));
             }
             Action::Erased(_) => {}
+            Action::Change(change) => self.change(tx, *change)?,
         }
         Ok(true)
     }
@@ -171,7 +181,7 @@ impl Writer<'_> {
 
     fn check_person(self, tx: &Tx<'_>) -> Result<(), Refusal> {
         let access = tx.access(self.user)?;
-        if !registry::was_person(tx, self.site.0, self.user)? || access.is_guest() {
+        if !registry::was_person(tx, self.site.0, self.user)? {
             return Err(forbidden("this user does not belong to the site"));
         }
         // Only a site that was revoked meanwhile can have missed that.
@@ -180,6 +190,9 @@ impl Writer<'_> {
         }
         if access.suspended_at_ms.is_some_and(|since_ms| since_ms <= self.written_at_ms(tx)) {
             return Err(forbidden("this user is suspended"));
+        }
+        if access.ends_ms().is_some_and(|ends_ms| ends_ms <= self.written_at_ms(tx)) {
+            return Err(forbidden("this guest's access has ended"));
         }
         Ok(())
     }
@@ -259,6 +272,10 @@ impl Writer<'_> {
             if content.text.mention_all {
                 self.permit(tx, Right::MentionAll)?;
             }
+            if !content.files.is_empty() {
+                self.permit(tx, Right::Attach)?;
+                content.files.iter().try_for_each(|it| awaited::check_reader(tx, self.user, it))?;
+            }
             if content.ttl_ms.is_some() && head.new_ttl_ms.is_none() {
                 self.permit(tx, Right::Recall)?;
             }
@@ -275,6 +292,46 @@ impl Writer<'_> {
             hidden_to: tx.pre_join_hidden_to(self.id, head.terms, self.user)?,
         };
         Ok(copies::append(tx, at, copy)?)
+    }
+
+    /// Keeps a version of one of the site's messages that only the site has had, if a legal hold covers it.
+    fn preserve(self, tx: &mut Tx<'_>, lost: Lost) -> Result<(), Refusal> {
+        let Lost { id, text, content_type, loss } = lost;
+        let found = copies::find(tx, (self.id, &SiteId::hub()), &id)?;
+        let Some(message) = found else { return Ok(()) };
+        if !legal_holds::covers(tx, self.id)?
+            || !registry::was_person(tx, self.site.0, &message.sender)?
+            || message.has_content() && message.body == text.body
+            || legal_holds::copies::has_body(tx, self.id, message.seq, &text.body)?
+        {
+            return Ok(());
+        }
+        let content = Content { text, content_type, ..Content::default() };
+        check_text(tx, &content.text, Some(&content))?;
+        let Content { text: Text { body, mentions, mention_all, data, .. }, content_type, .. } =
+            content;
+        let origin = message.origin().cloned().map(Box::new);
+        let extras = Extras { mentions, mention_all, data, origin, ..Extras::default() };
+        let more = Some(Box::new(MessageDetails { extras, ..MessageDetails::default() }));
+        let changed = tx.logical_time();
+        let version = Message { body, content_type, expires_at_ms: None, changed, more, ..message };
+        legal_holds::copies::add(tx, self.id, &version, loss)?;
+        // The next version gets a higher number.
+        advance_logical_time(tx);
+        Ok(())
+    }
+
+    /// Runs a handler that makes a file a picture, and then has the site send its bytes.
+    fn with_picture(
+        self,
+        tx: &mut Tx<'_>,
+        (picture, holder): (Option<&FileCopy>, Holder),
+        handler: impl FnOnce(&mut Tx<'_>) -> Result<Reply, Refusal>,
+    ) -> Result<(), Refusal> {
+        let source = (self.site.0, Some(self.user));
+        let file = picture.map(|copy| awaited::expect(tx, copy, source)).transpose()?.flatten();
+        handler(tx)?;
+        Ok(file.map_or(Ok(()), |file| awaited::fetch(tx, &file, &holder))?)
     }
 
     /// Creates the direct conversation if the hub lacks it.
@@ -345,10 +402,13 @@ impl Writer<'_> {
             },
         };
         let governance = Governance { controls: header.controls, ..Governance::default() };
-        tx.ledger.relayed_id = Some(self.id.clone());
-        let created = create::create_with_details(tx, creation, &governance);
-        tx.ledger.relayed_id = None;
-        created.map(drop)
+        let picture = (header.picture_file.as_ref(), Holder::Conversation(self.id.clone()));
+        self.with_picture(tx, picture, |tx| {
+            tx.ledger.relayed_id = Some(self.id.clone());
+            let created = create::create_with_details(tx, creation, &governance);
+            tx.ledger.relayed_id = None;
+            created
+        })
     }
 }
 

@@ -5,14 +5,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::mirror::{self, Holding};
-use super::{MAX_LISTED, MessageId, Progress, copies, keys, outbox, roster};
-use crate::Fault;
+use super::{MAX_LISTED, MessageId, Progress, copies, keys, link, outbox, roster};
 use crate::model::{ConversationId, SiteId, UserId};
 use crate::store::View;
 use crate::store::keys::with_number;
 use crate::store::lookup::Lookup;
 use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::Tx;
+use crate::{Fault, codec};
 
 /// The order of variants and fields is the format of the link and of the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,7 +30,27 @@ pub enum Want {
     Drop(ConversationId),
     /// A drop, if the hub lacks the site's oldest message, which has this sequence. The conversation was deleted and started again.
     Past(ConversationId, u64),
+    /// The open conversations, after one.
+    Listed(Option<ConversationId>),
+    /// The hub's state of something, once the request with this number is confirmed. Until then the site keeps its own.
+    State(Subject, u64),
+    /// The hub is to hear that a person has read up to this sequence at the site.
+    Read(ConversationId, UserId, u64),
 }
+
+/// What a [`Change`](super::Change) replaces at a site.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Subject {
+    Member(ConversationId, UserId),
+    /// A conversation's name, picture, data and pins.
+    Header(ConversationId),
+    Profile(UserId),
+    /// The first user's relation to the second.
+    Relation(UserId, UserId),
+}
+
+/// The tag of [`Want::Read`] in its key.
+const READS: u8 = 8;
 
 /// Brings a conversation up to date. Sequences are the hub's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +83,9 @@ impl Want {
             Self::Fill(id, _) | Self::Drop(id) => key(3, id.as_str()),
             Self::Message(id, seq) => with_number(key(4, id.as_str()), *seq),
             Self::Past(id, _) => key(5, id.as_str()),
+            Self::Listed(_) => key(6, ""),
+            Self::State(subject, _) => [key(7, ""), codec::encode(subject)].concat(),
+            Self::Read(id, user, _) => [key(READS, ""), codec::encode(&(id, user))].concat(),
         }
     }
 }
@@ -78,6 +101,27 @@ pub(super) fn remove(tx: &mut Tx<'_>, want: &Want) -> Result<(), Fault> {
 /// A conversation's fill or drop.
 pub(super) fn of(store: &impl Lookup, id: &ConversationId) -> Result<Option<Want>, Fault> {
     store.decoded("a want", &Want::Drop(id.clone()).key())
+}
+
+/// Whether the site has changed something, and the hub has not yet decided that.
+pub(super) fn is_undecided(store: &impl Lookup, subject: Subject) -> Result<bool, Fault> {
+    Ok(match store.decoded("a want", &Want::State(subject, 0).key())? {
+        Some(Want::State(_, number)) => {
+            link::stored(store)?.is_some_and(|link| link.confirmed.count < number)
+        }
+        _ => false,
+    })
+}
+
+/// Wants the header of each conversation again.
+pub(super) fn headers(tx: &mut Tx<'_>) -> Result<(), Fault> {
+    for record in tx.metadata_after(keys::holdings(), &[], usize::MAX)? {
+        let want = Want::State(Subject::Header(metadata::with_trailing_id(record)?.0), 0);
+        if tx.metadata_at(&want.key())?.is_none() {
+            put(tx, &want)?;
+        }
+    }
+    Ok(())
 }
 
 /// Wants a conversation up to a message. `repairs_from` is lowered to the first message that the site has.
@@ -118,6 +162,7 @@ pub(super) fn advance(tx: &mut Tx<'_>, Progress { asked, rest }: Progress) -> Re
 pub(super) fn person(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
     put(tx, &Want::Conversations(user.clone(), None))?;
     put(tx, &Want::Relations(user.clone(), None))?;
+    put(tx, &Want::Listed(None))?;
     put(tx, &Want::Users(None))
 }
 
@@ -155,6 +200,10 @@ impl View<'_> {
                 Want::Message(id, seq) | Want::Past(id, seq) => {
                     outbox::is_unconfirmed(self, id, *seq)?
                 }
+                Want::State(subject, _) => is_undecided(self, subject.clone())?,
+                Want::Read(id, _, seq) => {
+                    outbox::first_unconfirmed(self, id)?.is_some_and(|first| first <= *seq)
+                }
                 _ => false,
             };
             ready.extend((!waits).then_some(want));
@@ -163,6 +212,12 @@ impl View<'_> {
             }
         }
         Ok(ready)
+    }
+
+    /// Whether the hub has yet to hear of a read position.
+    pub fn has_untold_reads(&self) -> Result<bool, Fault> {
+        let prefix = [keys::wants(), vec![READS]].concat();
+        Ok(!self.metadata_after(prefix, &[], 1)?.is_empty())
     }
 
     /// How many wants there are, up to [`MAX_LISTED`].
@@ -195,11 +250,14 @@ mod tests {
         let fill = Fill { to: None, repairs_from: None, stage: Stage::Header };
         let golden: [(_, &[u8]); _] = [
             (Want::Conversations(user.clone(), None), b"\0u"),
-            (Want::Relations(user, None), b"\x01u"),
+            (Want::Relations(user.clone(), None), b"\x01u"),
             (Want::Users(None), b"\x02"),
             (Want::Fill(id.clone(), fill), b"\x03g"),
             (Want::Drop(id.clone()), b"\x03g"),
             (Want::Past(id.clone(), 258), b"\x05g"),
+            (Want::Listed(None), b"\x06"),
+            (Want::State(Subject::Header(id.clone()), 258), b"\x07\x01\x01\x01g"),
+            (Want::Read(id.clone(), user, 258), b"\x08\x01\x01g\x01u"),
             (Want::Message(id, 258), b"\x04g\0\0\0\0\0\0\x01\x02"),
         ];
         for (want, bytes) in golden {

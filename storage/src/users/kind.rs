@@ -4,6 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::UserChange;
 use super::access::{self, Access, AccessLookup as _};
 use super::delete::check_not_deleted;
 use crate::Fault;
@@ -11,6 +12,9 @@ use crate::catalogue::Kind;
 use crate::command::{Command, Effect, Rejection, Reply};
 use crate::limits::MAX_PAGE;
 use crate::model::UserId;
+use crate::queues::spans::HotContent;
+use crate::sites::Place;
+use crate::store::hot::slot;
 use crate::store::keys::{all_of, with_number};
 use crate::store::lookup::Lookup;
 use crate::store::query::lists::MembershipLookup as _;
@@ -49,6 +53,11 @@ pub(crate) fn set(
     tx.user_slot(user)?;
     store(tx, user, kind)?;
     recheck_sessions(tx, user)?;
+    if tx.ledger.place == Some(Place::Hub) {
+        // The sites copy the kind with the profile.
+        let user = slot(tx.user_slot(user)?);
+        tx.write(|to| to.push_feed(HotContent::User { user, change: UserChange::Profile }));
+    }
     tx.write(|to| {
         to.emit(Effect::Parted { user: user.clone() });
         to.emit(Effect::Noted { about: MetadataKey::User(user.clone()) });

@@ -125,7 +125,7 @@ pub(crate) fn bind(tx: &mut Tx<'_>, user: &UserId, account: u128) -> Result<Repl
     Ok(Reply::Done)
 }
 
-fn unbind(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
+pub(crate) fn unbind(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
     if let Some(account) = tx.decoded("a binding", &binding_key(user))? {
         metadata::put(tx, bound_user_key(account), None)?;
         metadata::put(tx, binding_key(user), None)?;

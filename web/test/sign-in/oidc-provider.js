@@ -22,15 +22,15 @@ export class OidcProvider {
   /** @type {import('node:http').Server | undefined} */
   #server
 
-  /** Starts it with a new key. @param {string} url Roost's */
-  async start(url) {
+  /** Starts it with a new key. @param {string[]} urls Roost's */
+  async start(...urls) {
     const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
     const provider = new Provider(this.issuer, {
       clients: [
         {
           client_id: CLIENT.id,
           client_secret: CLIENT.secret,
-          redirect_uris: [`${url}/chat`, `${url}/console`],
+          redirect_uris: urls.flatMap((url) => [`${url}/chat`, `${url}/console`]),
         },
       ],
       jwks: { keys: [{ ...privateKey.export({ format: 'jwk' }), kid: randomUUID() }] },

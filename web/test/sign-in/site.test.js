@@ -106,41 +106,44 @@ test('a message that the hub refuses stays with its author, who can send it agai
   await refused.waitFor({ state: 'detached' })
 })
 
-test('a channel that is created without the link has the chosen members', async () => {
+test('an open channel that the site lacks is listed, and opens once it has arrived', async () => {
+  const terms = { join: 'anyone', listed: true }
+  const { conversation } = await hub.act('cleo', 'create_conversation', { kind: 'group', name: 'Football', members: [], terms })
+  await hub.act('cleo', 'send', { conversation, body: 'Kick-off at six' })
+  await until('the site lists it', async () => (await ship.act('ann', 'browse')).conversations.length)
   const page = await annIn('Crew')
   await link.cut()
-  await press(page, 'New channel')
-  await page.getByLabel('Channel name').fill('Galley')
-  await page.getByRole('checkbox', { name: 'Ben' }).click()
-  await audit(page, 'site-new-channel')
-  await press(page, 'Create')
-  /** @param {Cluster} place */
-  const hasBen = async (place) =>
-    (await place.act('ben', 'conversations')).conversations.some(
-      (/** @type {any} */ { name }) => name === 'Galley',
-    )
-  await until('Ben is in it at the site', () => hasBen(ship))
+  await press(page, 'Browse channels')
+  await page.locator('[part~=join-channel]').click()
+  await page.getByText(/opens once the link has brought it/).waitFor()
+  await audit(page, 'site-joining')
   await link.mend()
-  await until('and at the hub', () => hasBen(hub))
+  await sees(page, 'Kick-off at six')
 })
 
-test('files show their names, and what needs the hub is not offered', async () => {
-  const names = ['<img src=x>.pdf', `${'manifest'.repeat(12)}.csv`]
-  const files = await Promise.all(names.map((name) => ashore.upload(new Blob(['a']), { user: 'cleo', name })))
+test('a small file arrives by itself, and a large one says that it waits once it is asked for', async () => {
+  const contents = { '<img src=x>.pdf': 'a', 'chart.bin': 'b'.repeat(2 ** 20 + 1) }
+  const upload = (/** @type {[string, string]} */ [name, text]) => ashore.upload(new Blob([text]), { user: 'cleo', name })
+  const files = await Promise.all(Object.entries(contents).map(upload))
   await ashore.send('', { sender: 'cleo', conversation: office, files })
   const page = await annIn('Office')
-  const message = page.getByRole('article', { name: /File on the main server: .?<img src=x>\.pdf/ })
-  await message.waitFor()
-  assert.equal(await message.locator('[part~=hub-file]').count(), 2)
+  const [small, large] = Object.keys(contents).map((name) => page.locator('a.file', { hasText: name }))
+  const arrived = (/** @type {typeof small} */ file) => file.and(page.locator('[href*="/signed"]')).waitFor()
+  await arrived(small)
+  await large.getByText('Select to fetch').waitFor()
+  await link.cut()
+  await large.click()
+  await large.getByText('Waiting for the link').waitFor()
   await audit(page, 'site-files')
+  await link.mend()
+  await arrived(large)
+  const response = await page.request.get(String(await large.getAttribute('href')))
+  assert.equal(await response.text(), contents['chart.bin'])
+})
 
-  assert.equal(await page.locator('[part~=attach]').isVisible(), false)
-  await message.focus()
-  await message.locator('[part~=more]').press('Enter')
-  await page.locator('dialog[open] [part~=reply]').waitFor()
-  assert.equal(await page.locator('[part~=report], [part~=forward], [part~=pin-message]').count(), 0)
-  await page.keyboard.press('Escape')
-  await page.locator('.me').click()
-  await page.getByText('You can change your name and picture on the main server.').waitFor()
-  await audit(page, 'site-account')
+test("a site's own webhook posts as a member, marked as a bot", async () => {
+  const { url } = await ship.call('POST', '/v1/incoming-webhooks', { conversation: crew, name: 'Bilge', user: 'ben' })
+  const page = await annIn('Crew')
+  await fetch(`http://${ship.addresses[0]}${new URL(url).pathname}`, { method: 'POST', body: '{"text":"Pump 2 runs"}' })
+  await page.getByRole('article', { name: /Ben.*Pump 2 runs.*Bilge.? \(bot\)/ }).waitFor()
 })

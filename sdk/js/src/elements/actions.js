@@ -7,7 +7,6 @@ import { openForward } from './forward.js'
 import { callHostPage } from './outlets.js'
 import { openReactions, openReaders } from './receipts.js'
 import { openReport } from './report.js'
-import { hubFilesOf } from './site.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
@@ -50,7 +49,7 @@ export function actionsFor(context, pane, row) {
   const { conversation, seq, sender } = message
   const { may, pinned } = model
   const stored = model.stored && model.isMember
-  const isCopyable = !message.system && !message.streaming && !hubFilesOf(say, message).length
+  const isCopyable = !message.system && !message.streaming
   const linkOf = context.host.extension('linkOf')
   const copyLink = async () => linkOf && copy(linkOf({ conversation, thread: message.thread, seq }))
   const report = () => {
@@ -119,7 +118,7 @@ export function actionsFor(context, pane, row) {
       () => openReactions(context, message),
     ],
     [stored && !message.system, 'whoRead', 'check', 'who-read', () => openReaders(context, message)],
-    [stored && !model.mine && !message.system && !context.site, 'report', 'flag', 'report', report],
+    [stored && !model.mine && !message.system, 'report', 'flag', 'report', report],
     [may.recall, 'recall', 'undo', 'recall', recall],
   ]
   return candidates

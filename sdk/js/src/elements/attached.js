@@ -11,7 +11,7 @@ import { openViewer } from './viewer.js'
 /**
  * @typedef {import('../types.js').Attachment} Attachment
  * @typedef {import('./context.js').Context} Context
- * @typedef {(show: (url: string | null) => void, thumbnail?: boolean) => () => void} WatchUrl follows one file's URL
+ * @typedef {(show: import('../urls.js').Watcher['listener'], thumbnail?: boolean) => () => void} WatchUrl follows one file's URL
  */
 
 export class AttachmentsView {
@@ -137,10 +137,16 @@ function downloadLink(context, file, watch) {
     ' ',
     detail,
   )
-  watch((url) => {
-    if (url) node.href = url
+  watch((url, waiting) => {
+    const request = waiting?.request
+    if (url || request) node.href = url ?? '#'
     else node.removeAttribute('href')
-    detail.textContent = url ? details : context.say('unavailable')
+    node.onclick = (event) => {
+      if (request) event.preventDefault()
+      request?.()
+    }
+    const note = waiting && `${details} · ${context.say(request ? 'fileOnRequest' : 'fileWaiting')}`
+    detail.textContent = url ? details : (note ?? context.say('unavailable'))
   })
   return node
 }

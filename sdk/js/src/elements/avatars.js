@@ -37,10 +37,12 @@ export class Avatars {
 
   /** @param {string} key @param {FileRef} file @param {boolean} thumbnail try the thumbnail first; not every picture has one */
   #follow(key, file, thumbnail) {
-    const show = (/** @type {string | null} */ url) => {
+    /** @type {import('../urls.js').Watcher['listener']} */
+    const show = (url, waiting) => {
       this.#urls.set(key, url ?? '')
       this.changed()
-      if (url) return
+      waiting?.request?.()
+      if (url || waiting) return
       stop()
       if (thumbnail) this.#follow(key, file, false)
     }

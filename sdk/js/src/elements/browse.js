@@ -5,6 +5,7 @@ import { openChooser } from './chooser.js'
 import { button } from './controls.js'
 import { el } from './dom.js'
 import { h } from './render.js'
+import { join as joinListed } from './site.js'
 import { topicOfChannel } from './topic.js'
 
 /**
@@ -32,7 +33,7 @@ export function openBrowse(context, list) {
     if (joining.has(conversation)) return
     joining.add(conversation)
     context.changed()
-    await client.join(conversation).finally(() => joining.delete(conversation))
+    await joinListed(context, conversation).finally(() => joining.delete(conversation))
     open(conversation)
   }
 
@@ -59,7 +60,6 @@ export function openBrowse(context, list) {
         h('small', {}, notes.filter(Boolean).join(' · ')),
       ),
       !joined &&
-        !context.site &&
         !terms?.archived &&
         button(say('joinAction'), () => attempt(join(id)), {
           part: 'join-channel',

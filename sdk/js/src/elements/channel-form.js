@@ -3,7 +3,7 @@
 import { isForAnnouncements, isOpen } from './channels.js'
 import { openFormDialog } from './controls.js'
 import { el } from './dom.js'
-import { membersField, nameField } from './new-chat.js'
+import { nameField } from './new-chat.js'
 import { may } from './rights.js'
 import { topicOfChannel } from './topic.js'
 
@@ -89,20 +89,18 @@ async function checkName({ client, say }, name, ownId) {
 export function openNewChannel(context, suggestedName, onCreated) {
   const { client, say } = context
   const [description, terms] = [descriptionFields(context, suggestedName, ''), termsFields(context)]
-  // At a site nobody can be added later.
-  const members = context.site && membersField(context, [])
   const create = async () => {
     const { name, topic } = description.read()
     await checkName(context, name)
     const conversation = await client.createConversation({
       name,
-      members: members?.chosen() ?? [],
+      members: [],
       ...(topic && { data: { topic } }),
       terms: { ...terms.read(), change: 'admins', notices: true, quiet_threads: true },
     })
     return { conversation }
   }
-  const fields = [...description.fields, ...terms.fields, ...(members?.fields ?? [])]
+  const fields = [...description.fields, ...terms.fields]
   openFormDialog(context, { title: say('newChannel'), action: say('create'), fields }, create, onCreated)
 }
 

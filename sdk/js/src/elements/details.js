@@ -47,8 +47,7 @@ export function openDetails(context, { id, kind, with: other, preview }, chat) {
     const question = { title: say('hide'), text: say('hideText'), action: say('hideAction') }
     confirm(context, question, () => client.arrange(id, { hidden: true }), left)
   }
-  const drawBlockSwitch =
-    other && other !== client.user && !context.site ? blockSwitch(context, other) : undefined
+  const drawBlockSwitch = other && other !== client.user ? blockSwitch(context, other) : undefined
   const draw = (/** @type {Attempt} */ attempt) => {
     const conversation = context.rowOf(id)
     if (!conversation || conversation.preview !== preview) return undefined

@@ -7,7 +7,7 @@ import { changeText, importedChangeText } from './changes.js'
 import { summaryOf } from './file-words.js'
 import { formatOf, plainTextOf } from './markdown.js'
 import { isAddressed, isStored, may, mayChange, mayStop } from './rights.js'
-import { hubFilesOf, waitsAt } from './site.js'
+import { waitsAt } from './site.js'
 import { dayOf, sameDay } from './time.js'
 import { aliasesOf, EVERYBODY } from './typed.js'
 
@@ -237,7 +237,6 @@ export const textOf = (context, message) =>
   (isChange(message) && changeText(context, message)) ||
   (plainTextOf(context, message) ?? bodyOf(context.say, message)) ||
   summaryOf(context.say, message.files) ||
-  hubFilesOf(context.say, message).join(', ') ||
   statusOf(context.say, message)
 
 /** The body, or a placeholder with the size of a binary body. @param {Say} say @param {Message} message */

@@ -2,12 +2,14 @@
 
 import { button } from './controls.js'
 import { h } from './render.js'
+import { isArriving, join } from './site.js'
 
 /**
  * @param {import('./context.js').Context} context @param {import('../types.js').Conversation} row
  * @param {(action: Promise<unknown>) => void} attempt
  */
-export function drawJoin({ client, say, overdue }, { id, title }, attempt) {
+export function drawJoin(context, { id, title }, attempt) {
+  const { client, say, overdue } = context
   const waiting = client.outbox.value.find(
     ({ operation, conversation, error }) => operation === 'join' && conversation === id && !error,
   )
@@ -17,9 +19,12 @@ export function drawJoin({ client, say, overdue }, { id, title }, attempt) {
     h(
       'p',
       { role: 'status' },
-      say(waiting && overdue.has(waiting) ? 'waitingJoin' : 'previewing', { title }),
+      say(
+        isArriving(context, id) ? 'arriving' : waiting && overdue.has(waiting) ? 'waitingJoin' : 'previewing',
+        { title },
+      ),
     ),
-    button(say('joinNow'), () => void (waiting || attempt(client.join(id))), {
+    button(say('joinNow'), () => void (waiting || attempt(join(context, id))), {
       class: 'button primary',
       part: 'join',
       'aria-disabled': waiting && 'true',

@@ -16,7 +16,7 @@ import { drawMarkdown } from './markdown.js'
 import { openMenu } from './menu.js'
 import { drawAvatar, drawName } from './portrait.js'
 import { h, render } from './render.js'
-import { hubFilesOf, writtenText } from './site.js'
+import { hookOf, writtenText } from './site.js'
 import { timeOf } from './time.js'
 
 /**
@@ -230,7 +230,7 @@ export class MessageRow {
     const details = [
       model.author && say('forwardedFrom', { name: model.author }),
       bodyOf(say, message) && summaryOf(say, message.files),
-      ...(bodyOf(say, message) ? hubFilesOf(say, message) : []),
+      hookOf(message) && say('botNamed', { name: hookOf(message) }),
       writtenText(context, message),
       timeOf(context, message),
       message.system && say('system'),
@@ -305,6 +305,8 @@ export class MessageRow {
           icon('forward', 14),
           say('forwardedFrom', { name: model.author }),
         ),
+      hookOf(message) &&
+        h('p', { class: 'origin', part: 'hook' }, say('botNamed', { name: hookOf(message) })),
       written && h('p', { class: 'origin', part: 'written' }, written),
       quote &&
         h(
@@ -321,7 +323,6 @@ export class MessageRow {
         ),
       status && h('p', { class: 'status', part: 'status', dir: 'auto' }, this.#dots, h('span', {}, status)),
       custom ?? this.#files.draw(message),
-      ...hubFilesOf(say, message).map((text) => h('p', { class: 'origin', part: 'hub-file' }, text)),
       h(
         'div',
         { class: 'content', dir: 'auto' },

@@ -77,7 +77,7 @@ export function openAddMembers(context, { id, terms, member_count = 0 }, onAdded
 }
 
 /** @param {Context} context @param {string[]} people those who are chosen at first @param {Set<string>} [members] it may grow later */
-export function membersField(context, people, members = new Set()) {
+function membersField(context, people, members = new Set()) {
   // Only an administrator adds a guest.
   const isOffered = (/** @type {string} */ user) => !members.has(user) && !isGuest(context, user)
   const { client, say, nameOf } = context

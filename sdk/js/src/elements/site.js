@@ -1,8 +1,7 @@
-// What a message shows in a cluster with sites: that it has not left the site, when it was written, and which of its
-// files stayed at the hub.
+// What the page shows in a cluster with sites: that a message has not left the site, when it was written, which webhook
+// has posted it, and that a joined conversation is on its way.
 
 import { isUnrelayed, SITE_POLL_MS } from '../site.js'
-import { visibleName } from './file.js'
 import { sameDay, timeOf, whenOf } from './time.js'
 
 /**
@@ -10,8 +9,6 @@ import { sameDay, timeOf, whenOf } from './time.js'
  * @typedef {import('./context.js').Context} Context
  */
 
-/** The key of a copy's `data` that has the names of its files, one on each line. */
-const HUB_FILES = 'roost:files'
 /** A message that took this long to arrive shows when it was written. */
 const LATE_MS = 60_000
 
@@ -35,8 +32,19 @@ export function writtenText(context, message) {
     : context.say('writtenOn', { date: whenOf(context, written), time })
 }
 
-/** A line of text for each file that stayed at the hub. @param {import('./words.js').Say} say @param {Message} message */
-export const hubFilesOf = (say, { origin, data }) =>
-  (origin ? (data?.[HUB_FILES]?.split('\n') ?? []) : []).map((name) =>
-    say('fileAtHub', { name: visibleName({ name }) || say('unnamed') }),
-  )
+/** The name of the site's webhook that has posted a message in its sender's name. @param {Message} message */
+export const hookOf = ({ data }) => data?.['roost:bot'] ?? ''
+
+/** The open conversations that a client has joined at a site, and that may not have arrived. @type {WeakMap<object, Set<string>>} */
+const joins = new WeakMap()
+
+/** @param {Context} context @param {string} id */
+export async function join(context, id) {
+  const { client, site } = context
+  await client.join(id)
+  if (site) joins.set(client, new Set(joins.get(client)).add(id))
+  context.changed()
+}
+
+/** @param {Context} context @param {string} id */
+export const isArriving = ({ client }, id) => joins.get(client)?.has(id)

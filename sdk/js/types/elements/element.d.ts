@@ -343,7 +343,9 @@ export declare class RoostElement extends Base {
         unrelayed: string;
         writtenAt: string;
         writtenOn: string;
-        fileAtHub: string;
+        fileWaiting: string;
+        fileOnRequest: string;
+        arriving: string;
         waitingEdit: string;
         waitingRecall: string;
         waitingReaction: string;

@@ -328,7 +328,9 @@ export declare const ENGLISH: {
     unrelayed: string;
     writtenAt: string;
     writtenOn: string;
-    fileAtHub: string;
+    fileWaiting: string;
+    fileOnRequest: string;
+    arriving: string;
     waitingEdit: string;
     waitingRecall: string;
     waitingReaction: string;

@@ -43,7 +43,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "An invitation for one use within seven days"),
         post(PEOPLE_PATH, "addSitePeople", bind!(sites.add_people(&by, &path, body)))
             .summary("Add people to a site")
-            .details("If one of them is unknown or a guest, nobody is added.")
+            .details("If one of them is unknown, nobody is added.")
             .ok(200, "How much is copied")
             .errors(&[404]),
         post(REMOVALS_PATH, "removeSitePeople", bind!(sites.remove_people(&by, &path, body)))

@@ -117,6 +117,7 @@ impl Index {
         let (id, user) = match event {
             Event::User(_) => return Ok(self.all()),
             Event::Relation(one, other) => return Ok(self.sites_of([&one, &other])),
+            Event::Read(_, user, _) => return Ok(self.sites_of([&user])),
             Event::Member(id, user, _) => (id, Some(user)),
             Event::Sent(id, _)
             | Event::Revised(id, _)

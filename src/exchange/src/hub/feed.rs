@@ -88,20 +88,16 @@ impl Reader<'_, '_> {
             Event::Member(id, user, change) => self.member(id, user, change)?,
             Event::Described(id) => {
                 if let Some(of) = page.open(&id)? {
-                    page.push(Item::Header(id, Box::new(view.header(&of.id, &of.record)?)));
+                    page.push(Item::Header(id, page.header(&of)?));
                 }
             }
             Event::Relation(one, other) => {
-                for (user, other) in [(&one, &other), (&other, &one)] {
-                    if page.is_reader(user) && !page.is_deleted(other)? {
-                        let relation = view.relation(user, other)?;
-                        page.name(other);
-                        page.push(Item::Relation {
-                            user: user.clone(),
-                            other: other.clone(),
-                            relation,
-                        });
-                    }
+                page.push_relation(&one, &other)?;
+                page.push_relation(&other, &one)?;
+            }
+            Event::Read(id, user, seq) => {
+                if page.is_reader(&user) && page.open(&id)?.is_some() {
+                    page.push(Item::Read(id, user, seq));
                 }
             }
         }
@@ -130,7 +126,7 @@ impl Reader<'_, '_> {
                 if state.after <= of.record.gone_to() && view.member_count(&id)? < MAX_LISTED =>
             {
                 if self.announced.insert(id.clone()) {
-                    page.push(Item::Begin(id.clone(), Box::new(view.header(&id, &of.record)?)));
+                    page.push(Item::Begin(id.clone(), page.header(&of)?));
                     page.push(Item::Skip(id, of.record.gone_to()));
                     page.push_members(&of, None)?;
                 }

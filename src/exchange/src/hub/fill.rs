@@ -4,7 +4,9 @@ use roost_storage::Fault;
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::ConversationId;
 use roost_storage::relations::Relation;
-use roost_storage::sites::{Arrival, Fill, Holding, Item, MessageId, Progress, Stage, Want};
+use roost_storage::sites::{
+    Arrival, Fill, Header, Holding, Item, MessageId, Progress, Stage, Subject, Want,
+};
 use roost_storage::store::View;
 
 use super::page::{Page, Readable};
@@ -16,6 +18,8 @@ pub const HISTORY_MESSAGES: u64 = 500;
 pub const HISTORY_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// Records that are read at a time.
 const STEP: usize = 100;
+/// Open conversations in one item, each with up to some kilobytes of data.
+const LISTED_STEP: usize = 16;
 
 pub(super) fn serve(page: &mut Page<'_>, ask: &Ask) -> Result<(), Fault> {
     let view = page.view;
@@ -71,10 +75,83 @@ pub(super) fn serve(page: &mut Page<'_>, ask: &Ask) -> Result<(), Fault> {
             }
             None
         }
-        Want::Conversations(..) | Want::Relations(..) | Want::Drop(_) => None,
+        Want::Listed(after) => listed(page, after.clone())?,
+        Want::State(subject, _) => {
+            state(page, subject)?;
+            None
+        }
+        Want::Conversations(..) | Want::Relations(..) | Want::Drop(_) | Want::Read(..) => None,
     };
     // Last, so that the site asks again after an interrupted answer.
     page.push(Item::Progress(Box::new(Progress { asked: ask.want.clone(), rest })));
+    Ok(())
+}
+
+/// Adds the next open conversations, and returns what is left of them.
+fn listed(page: &mut Page<'_>, mut after: Option<ConversationId>) -> Result<Option<Want>, Fault> {
+    let (view, mut passed) = (page.view, after.clone());
+    while !page.is_full() {
+        let ids = view.listed_after(passed.as_ref(), LISTED_STEP)?;
+        let (is_last, mut conversations) = (ids.len() < LISTED_STEP, Vec::new());
+        for id in ids {
+            if let Some(record) = view.conversation(&id)?
+                && page.may_find(&id)?
+            {
+                let header = view.header((&id, &record), |user| page.is_person(user))?;
+                let header = Header { pinned: Vec::new(), is_held: false, ..header };
+                conversations.push((id.clone(), header, view.member_count(&id)? as u64));
+            }
+            passed = Some(id);
+        }
+        let last = conversations.last().map(|(id, ..)| id.clone());
+        if last.is_some() || is_last {
+            page.push(Item::Listed {
+                after: std::mem::replace(&mut after, last),
+                conversations,
+                is_last,
+            });
+        }
+        if is_last {
+            return Ok(None);
+        }
+    }
+    Ok(Some(Want::Listed(after)))
+}
+
+/// Adds the state of something that the site has changed.
+fn state(page: &mut Page<'_>, subject: &Subject) -> Result<(), Fault> {
+    match subject {
+        Subject::Member(id, user) => {
+            if page.open(id)?.is_some() {
+                let state = page.view.member_state(id, user, page.now_ms)?;
+                page.push(Item::Member(id.clone(), user.clone(), state));
+            } else if !id.is_derived() && page.view.knows_conversation(id)? {
+                // Its last reader may have left it at the site, and then gone home.
+                page.push(Item::Drop { conversation: id.clone(), is_deleted: false });
+            }
+        }
+        Subject::Header(id) => {
+            if let Some(of) = page.open(id)? {
+                page.push(Item::Header(id.clone(), page.header(&of)?));
+            }
+        }
+        Subject::Profile(user) => page.push_user(user.clone())?,
+        Subject::Relation(user, other) => page.push_relation(user, other)?,
+    }
+    Ok(())
+}
+
+/// Adds how far the site's people have read, and who of them has turned notifications off.
+fn readers(page: &mut Page<'_>, of: &Readable) -> Result<(), Fault> {
+    for user in &of.readers {
+        let Some((read, quiet)) = page.view.reader_state(&of.id, user)? else { continue };
+        if read > 0 {
+            page.push(Item::Read(of.id.clone(), user.clone(), read));
+        }
+        if let Some(has_mentions) = quiet {
+            page.push(Item::Quiet(of.id.clone(), user.clone(), has_mentions));
+        }
+    }
     Ok(())
 }
 
@@ -115,7 +192,7 @@ fn conversation(
     let to = fill.to.unwrap_or(u64::MAX).max(held.last).min(of.record.tail);
     fill.to = Some(to);
     let visible = view.first_readable(id, &of.record, None, page.now_ms)?.max(of.hidden_to + 1);
-    page.push(Item::Begin(id.clone(), Box::new(view.header(id, &of.record)?)));
+    page.push(Item::Begin(id.clone(), page.header(&of)?));
     loop {
         fill.stage = match fill.stage {
             Stage::Header => {
@@ -155,8 +232,9 @@ fn conversation(
                 None => {
                     // Its pins name messages that have only now arrived.
                     if !view.card(id)?.pinned.is_empty() {
-                        page.push(Item::Header(id.clone(), Box::new(view.header(id, &of.record)?)));
+                        page.push(Item::Header(id.clone(), page.header(&of)?));
                     }
+                    readers(page, &of)?;
                     return Ok(None);
                 }
             },

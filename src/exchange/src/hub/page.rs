@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use roost_storage::conversations::ConversationRecord;
+use roost_storage::files::Holder;
 use roost_storage::messages::Message;
 use roost_storage::model::{ConversationId, SiteId, UserId};
 use roost_storage::planted::{self, Bug};
-use roost_storage::sites::{Arrival, Item, MAX_LISTED, MessageId, Roster};
+use roost_storage::sites::{Arrival, Header, Item, MAX_LISTED, MessageId, Person, Roster};
 use roost_storage::store::{MetadataKey, View};
+use roost_storage::users::UserKind;
 use roost_storage::{Fault, codec};
 
 use super::Profiles;
@@ -25,6 +27,8 @@ pub(super) struct Readable {
     pub(super) hidden_to: u64,
     /// None of them was a member when the messages up to this one were sent.
     pub(super) joined_after: u64,
+    /// Those of them who are members.
+    pub(super) readers: Vec<UserId>,
 }
 
 pub(super) struct Page<'a> {
@@ -34,6 +38,8 @@ pub(super) struct Page<'a> {
     /// The site's people, each with whether it may read: a suspended one may not.
     people: BTreeMap<UserId, bool>,
     profiles: &'a dyn Profiles,
+    /// Whether one of them reads all profiles.
+    has_all_profiles: bool,
     conversations: BTreeMap<ConversationId, Option<Rc<Readable>>>,
     /// Users whose profiles go first, if they may be read.
     named: BTreeSet<UserId>,
@@ -52,7 +58,21 @@ impl<'a> Page<'a> {
     ) -> Self {
         let people = roster.people.iter().map(|it| (it.user.clone(), !it.is_suspended)).collect();
         let (conversations, named, items, cost) = Default::default();
-        Self { view, site, now_ms, people, profiles, conversations, named, items, cost }
+        let is_plain =
+            |it: &Person| !it.is_suspended && !matches!(it.kind, Some(UserKind::Guest { .. }));
+        let has_all_profiles = profiles.are_public() && roster.people.iter().any(is_plain);
+        Self {
+            view,
+            site,
+            now_ms,
+            people,
+            profiles,
+            has_all_profiles,
+            conversations,
+            named,
+            items,
+            cost,
+        }
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -109,15 +129,31 @@ impl<'a> Page<'a> {
         }
         let Some(record) = view.conversation(id)? else { return Ok(None) };
         let mut joined_after = is_unfiltered.then_some(0);
-        for user in &candidates {
-            let after = view.member_state(id, user, self.now_ms)?.map(|it| it.after);
+        let mut readers = Vec::new();
+        for user in candidates {
+            let after = view.member_state(id, &user, self.now_ms)?.map(|it| it.after);
+            readers.extend(after.map(|_| user));
             joined_after = joined_after.into_iter().chain(after).min();
         }
         let hides_past = record.terms.hides_past == Some(true);
         Ok(joined_after.map(|joined_after| {
             let hidden_to = if hides_past { joined_after } else { 0 };
-            Readable { id: id.clone(), record, hidden_to, joined_after }
+            Readable { id: id.clone(), record, hidden_to, joined_after, readers }
         }))
+    }
+
+    pub(super) fn header(&self, of: &Readable) -> Result<Box<Header>, Fault> {
+        Ok(Box::new(self.view.header((&of.id, &of.record), |user| self.is_person(user))?))
+    }
+
+    /// Whether one of the site's people finds a conversation among the open ones.
+    pub(super) fn may_find(&self, id: &ConversationId) -> Result<bool, Fault> {
+        for reader in self.readers() {
+            if self.view.is_listed_for(reader, id)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The messages in `from..=to` that the site may have.
@@ -187,30 +223,45 @@ impl<'a> Page<'a> {
     }
 
     pub(super) fn name(&mut self, user: &UserId) {
-        if !self.profiles.are_public() && self.named.insert(user.clone()) {
+        if !self.has_all_profiles && self.named.insert(user.clone()) {
             self.charge(self.people.len());
         }
     }
 
-    /// Adds a user, if one of the site's people may read the profile.
-    pub(super) fn push_user(&mut self, user: UserId) -> Result<(), Fault> {
-        let view = self.view;
-        if user.is_feed() || self.is_deleted(&user)? {
-            return Ok(());
+    /// Whether one of the site's people may read a user's profile.
+    pub(super) fn may_read_profile(&mut self, user: &UserId) -> Result<bool, Fault> {
+        if user.is_feed() || self.is_deleted(user)? {
+            return Ok(false);
         }
-        let mut is_readable = self.is_person(&user);
-        let mut checks = 0;
+        let (mut is_readable, mut checks) = (self.is_person(user), 0);
         for reader in self.readers() {
             if is_readable {
                 break;
             }
-            (is_readable, checks) = (self.profiles.may_read(view, reader, &user)?, checks + 1);
+            (is_readable, checks) = (self.profiles.may_read(self.view, reader, user)?, checks + 1);
         }
         self.charge(checks);
-        if is_readable {
+        Ok(is_readable)
+    }
+
+    /// Adds a user, if its profile may be read.
+    pub(super) fn push_user(&mut self, user: UserId) -> Result<(), Fault> {
+        if self.may_read_profile(&user)? {
+            let view = self.view;
             let (profile, kind) =
                 (view.metadata(&MetadataKey::User(user.clone()))?, view.access(&user)?.kind);
-            self.push(Item::User { user, profile, kind });
+            let picture_file = view.picture_file(&Holder::Profile(user.clone()))?.map(Box::new);
+            self.push(Item::User { user, profile, kind, picture_file });
+        }
+        Ok(())
+    }
+
+    /// Adds the first user's relation to the second, if the first is one of the site's readers.
+    pub(super) fn push_relation(&mut self, user: &UserId, other: &UserId) -> Result<(), Fault> {
+        if self.is_reader(user) && !self.is_deleted(other)? {
+            let relation = self.view.relation(user, other)?;
+            self.name(other);
+            self.push(Item::Relation { user: user.clone(), other: other.clone(), relation });
         }
         Ok(())
     }

@@ -9,6 +9,9 @@ mod hidden;
 mod retention;
 mod repairs;
 mod limits;
+mod changes;
+mod positions;
+mod team;
 
 use roost_storage::command::{Actor, Command, Outcome, Reply};
 use roost_storage::conversations::ConversationKind;

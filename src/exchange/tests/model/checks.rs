@@ -52,7 +52,7 @@ pub(crate) fn shown(
 }
 
 /// All stored messages, tombstones too.
-fn stored(node: &Node, id: &ConversationId) -> Vec<Message> {
+pub(crate) fn stored(node: &Node, id: &ConversationId) -> Vec<Message> {
     node.view(|view| {
         view.conversation(id)?
             .map_or(Ok(Vec::new()), |record| view.messages_to_copy((id, &record), 1, u64::MAX))
@@ -61,15 +61,15 @@ fn stored(node: &Node, id: &ConversationId) -> Vec<Message> {
 
 impl World {
     /// The site's people who may read now.
-    fn readers(&self, site: usize) -> Vec<UserId> {
+    pub(crate) fn readers(&self, site: usize) -> Vec<UserId> {
         let people = self.hub.view(|view| view.site_people(&self.sites[site].name));
         people
             .into_iter()
-            .filter(|it| self.hub.view(|view| view.access(it)).suspended_at_ms.is_none())
+            .filter(|it| !self.hub.view(|view| Ok(view.access(it)?.is_locked_out(view.now_ms()))))
             .collect()
     }
 
-    fn members_among(&self, users: &[UserId], id: &ConversationId) -> Vec<UserId> {
+    pub(crate) fn members_among(&self, users: &[UserId], id: &ConversationId) -> Vec<UserId> {
         users
             .iter()
             .filter(|user| self.hub.view(|view| view.role_of(user, id)).is_some())
@@ -163,6 +163,12 @@ impl World {
                 Item::Relation { user, .. } | Item::Relations { user, .. } => {
                     readers.contains(user)
                 }
+                Item::Read(_, user, _) | Item::Quiet(_, user, _) => {
+                    readers.contains(user) && !members.is_empty()
+                }
+                Item::Listed { conversations, .. } => conversations.iter().all(|(id, ..)| {
+                    readers.iter().any(|it| self.hub.view(|view| view.is_listed_for(it, id)))
+                }),
                 Item::Drop { .. } | Item::Unknown(_) => true,
                 _ => item.conversation().is_none() || !members.is_empty(),
             };

@@ -4,19 +4,21 @@
 
 use std::fmt::{Debug, Write as _};
 
-use roost_exchange::{Answer, Ask, Call, Mode, wire};
+use roost_exchange::{Answer, Ask, Call, Chunk, Download, Mode, ShownBy, wire};
 use roost_storage::codec::{decode, encode};
 use roost_storage::conversations::{ConversationKind, Terms};
+use roost_storage::files::{Attachment, FileCopy, FileId, Holder};
 use roost_storage::governance::Controls;
+use roost_storage::legal_holds::{HoldSubject, Loss};
 use roost_storage::members::Role;
 use roost_storage::messages::Tone;
 use roost_storage::model::ConversationId;
-use roost_storage::relations::Relation;
-use roost_storage::retention::Retention;
+use roost_storage::relations::{Relation, RelationUpdate};
+use roost_storage::retention::{DefaultRetention, Retention};
 use roost_storage::sites::{
-    AccountChange, Action, Arrival, Content, Fill, Header, Holding, Item, MemberState, MessageCopy,
-    MessageId, MessageState, Moment, NewGroup, Outcome, Person, Position, Progress, Request,
-    Roster, Stage, Text, Trouble, Want,
+    Action, Arrival, Change, Content, Erasure, Fill, Header, Holding, Item, Lost, MemberState,
+    MessageCopy, MessageId, MessageState, Moment, NewGroup, Outcome, Person, Position, Progress,
+    Request, Roster, Stage, Subject, Text, Trouble, Want,
 };
 use roost_storage::store::Mark;
 use roost_storage::users::{Deletion, UserKind};
@@ -28,6 +30,7 @@ use crate::world::user;
 const GOLDEN: &str = include_str!("../golden/link.hex");
 const POSITION: Position = Position { count: 7, hash: 300 };
 const MOMENT: Moment = Moment { at_ms: 300, logical: 9 };
+const FILE: FileId = FileId([7; 16]);
 const MARK: Mark = Mark { epoch: 11, at: 12 };
 const MEMBER: MemberState = MemberState { role: Role::Muted, muted_ms: 300, after: 7 };
 
@@ -74,6 +77,20 @@ fn text() -> Text {
     }
 }
 
+fn file() -> FileCopy {
+    let small = Attachment {
+        id: FILE,
+        name: "a.png".into(),
+        content_type: "image/png".into(),
+        size: 300,
+        dimensions: Some((2, 3)),
+        duration_ms: None,
+        thumbnail: None,
+    };
+    let file = Attachment { id: FileId([8; 16]), thumbnail: Some(FILE), ..small.clone() };
+    FileCopy { file, thumbnail: Some(small) }
+}
+
 fn content() -> Box<Content> {
     Box::new(Content {
         text: text(),
@@ -82,6 +99,7 @@ fn content() -> Box<Content> {
         reply_to: Some(id(5)),
         thread: Some(id(6)),
         ttl_ms: Some(300),
+        files: vec![file()],
     })
 }
 
@@ -97,25 +115,53 @@ fn header() -> Box<Header> {
         retention: Retention::Ttl { ttl_ms: 300 },
         new_ttl_ms: Some(8),
         restarted_after: 9,
+        picture_file: Some(file()),
+        banned: vec![user("bob")],
+        is_held: true,
     })
 }
 
 fn call() -> Call {
     let action = Action::Nothing;
-    let holding =
-        Holding { first: 2, last: 3, is_new: false, is_orphan: true, withheld: Some((1, 2)) };
+    let holding = Holding {
+        first: 2,
+        last: 3,
+        is_new: false,
+        is_orphan: true,
+        withheld: Some((1, 2)),
+        skipped_to: 1,
+        run: 4,
+        is_held: true,
+    };
+    let lost =
+        Some(Box::new(Lost { id: id(7), text: text(), content_type: None, loss: Loss::Recalled }));
+    let shown_by = ShownBy::Conversation(group());
     Call {
         mode: Mode::Wait,
         after: POSITION,
-        requests: vec![Request { user: user("bob"), conversation: group(), at_ms: 300, action }],
+        requests: vec![Request {
+            user: user("bob"),
+            conversation: group(),
+            at_ms: 300,
+            action,
+            lost,
+        }],
         backlog: (2, 3),
         now_ms: 4,
         history: Some(MARK),
         cursor: Some(5),
         roster: 6,
-        accounts: Some(8),
+        erasures: Some(8),
         settled: Some(MOMENT),
-        asks: vec![Ask { want: Want::Users(None), holding: Some(holding), id: Some(id(7)) }],
+        asks: vec![Ask {
+            want: Want::Users(None),
+            holding: Some(holding),
+            id: Some(id(7)),
+            covered: Some((2, 300)),
+        }],
+        awaited: Some((FILE, 300)),
+        upload: Some(Chunk::Later),
+        download: Some(Download { at: (FILE, 2), max_bytes: 300, shown_by }),
     }
 }
 
@@ -130,7 +176,31 @@ fn up(vectors: &mut Vectors) {
         React { id: id(7), reaction: "+1".into(), on: true },
         Create(Box::new(NewGroup { header: *header(), members: vec![user("bob")] })),
         Erased(id(7)),
+        Change(Box::new(Change::Leave)),
     }
+    let update = RelationUpdate {
+        blocks: Some(true),
+        remark: Some("Al".into()),
+        ..RelationUpdate::default()
+    };
+    variants! { vectors, Change:
+        Add(vec![user("bob")]),
+        Remove(vec![user("bob")]),
+        Leave,
+        Join,
+        Describe { name: Some("Deck".into()), picture: Some("p".into()), picture_file: Some(file()), data: Some(text().data) },
+        Pin(id(7), true),
+        Profile(Some("{}".into()), Some(file())),
+        Relate(user("bob"), update),
+        ReportUser { user: user("bob"), reason: "why".into() },
+        ReportMessage { id: id(7), reason: "why".into(), text: Some("ho".into()) },
+        RemoveFile(FILE),
+    }
+    variants! { vectors, Subject:
+        Member(group(), user("bob")), Header(group()), Profile(user("bob")), Relation(user("bob"), user("ann")),
+    }
+    variants! { vectors, Chunk: Bytes("ho".into()), Later, Never }
+    variants! { vectors, ShownBy: Message(group(), id(7)), Conversation(group()), Profile(user("bob")) }
     variants! { vectors, Want:
         Conversations(user("bob"), Some(group())),
         Relations(user("bob"), Some(user("ann"))),
@@ -139,6 +209,9 @@ fn up(vectors: &mut Vectors) {
         Message(group(), 7),
         Drop(group()),
         Past(group(), 7),
+        Listed(Some(group())),
+        State(Subject::Header(group()), 300),
+        Read(group(), user("bob"), 300),
     }
     variants! { vectors, Stage:
         Header, Leavers(Some(user("bob")), 7), Messages(7), Members(Some(user("bob"))),
@@ -147,7 +220,17 @@ fn up(vectors: &mut Vectors) {
 
 fn down(vectors: &mut Vectors) {
     let (outcomes, items) = (vec![(7, Outcome::Adjusted)], vec![Item::Cursor(8)]);
-    vectors.add("Answer", &Answer { position: POSITION, outcomes, items, moment: Some(MOMENT) });
+    vectors.add(
+        "Answer",
+        &Answer {
+            position: POSITION,
+            outcomes,
+            items,
+            moment: Some(MOMENT),
+            awaited: Some((FILE, 300)),
+            download: Some(Chunk::Never),
+        },
+    );
     variants! { vectors, Outcome: Adjusted, Refused { reason: "why".into(), keeps_text: true }, Lost }
     variants! { vectors, Arrival: InOrder, Changed, Asked }
     variants! { vectors, Trouble: Diverged, Revoked, Paused, Outdated }
@@ -162,9 +245,20 @@ fn items(vectors: &mut Vectors) {
     let relation = || Relation { remark: Some("Al".into()), blocks: true, ..Relation::default() };
     let copy = MessageCopy { seq: 300, id: id(7), state: MessageState::Unchanged };
     let limits = Some("{}".into());
-    let person = Person { user: bob(), is_suspended: true, signed_out_ms: Some(300), limits };
+    let person = Person {
+        user: bob(),
+        is_suspended: true,
+        signed_out_ms: Some(300),
+        limits,
+        kind: Some(UserKind::Bot),
+        binding: Some(9),
+    };
+    let default_retention =
+        Some(DefaultRetention { retention: Retention::Forever, members_may_change: true });
+    let holds = vec![HoldSubject::User(bob())];
     let deletion = Some(Deletion { at_ms: 300, keeps_messages: true, successor: ann() });
     let progress = Progress { asked: Want::Users(None), rest: Some(Want::Users(Some(bob()))) };
+    variants! { vectors, Erasure: User(bob(), deletion), File(FILE) }
     variants! { vectors, Item:
         Message(group(), copy, Arrival::Changed),
         Reactions { conversation: group(), id: id(7), users: vec![(bob(), vec!["+1".into()])], is_complete: true },
@@ -176,11 +270,11 @@ fn items(vectors: &mut Vectors) {
         Offer(group(), Some(300)),
         Drop { conversation: group(), is_deleted: true },
         Unknown(group()),
-        User { user: bob(), profile: Some("{}".into()), kind: Some(UserKind::Bot) },
+        User { user: bob(), profile: Some("{}".into()), kind: Some(UserKind::Bot), picture_file: Some(Box::new(file())) },
         Relation { user: bob(), other: ann(), relation: relation() },
         Relations { user: bob(), after: Some(user("al")), relations: vec![(ann(), relation())], is_last: true },
-        Roster(Roster { people: vec![person], policies: Some("{}".into()) }),
-        Account(7, AccountChange { user: bob(), deletion }),
+        Roster(Roster { people: vec![person], policies: Some("{}".into()), default_retention, holds, listing: 7 }),
+        Erasure(7, Erasure::File(FILE)),
         Progress(Box::new(progress)),
         Reset { cursor: 300, are_reused: true },
         Cursor(300),
@@ -189,8 +283,13 @@ fn items(vectors: &mut Vectors) {
         Confirm(300),
         Purge(group()),
         Contact(Some(Trouble::Paused)),
-        AccountsAfter(300),
+        ErasuresAfter(300),
         Withheld(group(), (2, 300)),
+        Read(group(), bob(), 300),
+        Quiet(group(), bob(), true),
+        Listed { after: Some(group()), conversations: vec![(group(), *header(), 300)], is_last: true },
+        Dismiss(group()),
+        Fetch(FILE, Some(Holder::Profile(bob()))),
     }
 }
 
@@ -202,7 +301,7 @@ fn the_link_keeps_its_bytes() {
     items(&mut vectors);
     // Both sides compute these, and compare them.
     vectors.add("Position::after", &POSITION.after(&user("bob"), &group(), 300));
-    vectors.add("Roster::hash", &Roster { people: Vec::new(), policies: None }.hash());
+    vectors.add("Roster::hash", &Roster::default().hash());
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/link.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {
@@ -223,7 +322,8 @@ fn a_message_of_another_version_or_above_its_limit_is_not_read() {
 
 #[test]
 fn an_unknown_item_is_never_skipped() {
-    let answer = |item: u8| wire::encode(&(POSITION, 0_u8, vec![(item, 7_u8)], None::<Moment>));
+    let answer =
+        |item: u8| wire::encode(&(POSITION, 0_u8, vec![(item, 7_u8)], None::<Moment>, [0_u8; 2]));
     assert_eq!(wire::decode::<Answer>(&answer(17), 99).unwrap().items, [Item::Cursor(7)]);
     assert_eq!(wire::decode::<Answer>(&answer(200), 99), None);
 }

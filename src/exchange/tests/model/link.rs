@@ -31,14 +31,16 @@ impl World {
     }
 
     pub(crate) fn exchange(&mut self, site: usize, has_faults: bool) {
-        let (node, known) = (&self.sites[site].node, self.sites[site].known);
-        let outgoing = match node.view(|view| site::step(view, known, node.now_ms)).unwrap() {
+        let (node, known) =
+            (&self.sites[site].node, (self.sites[site].known, self.sites[site].uploads));
+        let mut outgoing = match node.view(|view| site::step(view, known, node.now_ms)).unwrap() {
             Step::Apply(commands) => {
                 self.commit(site, commands, has_faults);
                 return;
             }
             Step::Call(outgoing) => *outgoing,
         };
+        self.add_transfers(site, &mut outgoing.call);
         let call = wire::decode(&wire::encode(&outgoing.call), wire::MAX_CALL_BYTES).unwrap();
         let answer = self.serve(site, &outgoing, call, has_faults);
         let mut arriving =
@@ -50,6 +52,12 @@ impl World {
             self.sites[site].known = Known::Nothing;
             return;
         };
+        // A node has one call in flight, so it never takes an answer that another has overtaken.
+        if let Ok(answer) = &answer
+            && self.link(site).step == outgoing.link.step
+        {
+            self.finish_transfers(site, &outgoing.call, answer);
+        }
         let node = &self.sites[site].node;
         let (commands, known) =
             node.view(|view| site::receive(view, &outgoing, answer, node.now_ms));
@@ -64,14 +72,16 @@ impl World {
             commands.truncate(self.rng.random_range(0..=count));
         }
         let is_whole = commands.len() == count;
-        let node = &mut self.sites[site].node;
         for command in commands {
             let shown = format!("{command:?}");
+            let read = self.read_before(site, &command);
+            let node = &mut self.sites[site].node;
             // A name's release waits for the steps of its deletion.
             if let Err(why) = node.run(command) {
                 assert!(node.work(), "promise 8: {why}: {shown}");
                 return false;
             }
+            read.into_iter().for_each(|read| self.check_read_at_site(site, read));
         }
         is_whole
     }
@@ -102,15 +112,21 @@ impl World {
             self.hub.must(Command::FromSite(Box::new(relayed)));
             self.check_outcome(site, after.count + 1, &request);
         }
+        self.take_upload(site, &call);
+        for command in self.hub.view(|view| hub::reads(view, name, &call, self.hub.now_ms)) {
+            self.check_read_at_hub(site, &call, &command);
+            self.hub.must(command);
+        }
         let (record, now_ms) = (self.hub.view(|view| view.site(name)).unwrap(), self.hub.now_ms);
         if let Some(command) =
             self.hub.view(|view| Ok(hub::contact(view, (name, &record), (&call, now_ms), now_ms)))
         {
             self.hub.must(command);
         }
-        let answer = self.hub.view(|view| {
+        let mut answer = self.hub.view(|view| {
             hub::answer(view, (name, &record), &call, (&Shared, &self.hub.concerns), now_ms)
         });
+        answer.download = call.download.as_ref().map(|download| self.supply(site, download));
         let answer = wire::decode(&wire::encode(&answer), wire::MAX_ANSWER_BYTES).unwrap();
         self.check_answer(site, &call, &answer);
         self.note_hidden(site, &answer);
@@ -123,6 +139,11 @@ fn filter(action: &mut Action) -> Option<Outcome> {
     let text = match action {
         Action::Send { content: Some(content), .. } => &mut content.text,
         Action::Edit(_, text) => text,
+        Action::Change(change) => {
+            let is_spam = format!("{change:?}").contains("spam");
+            return is_spam
+                .then(|| Outcome::Refused { reason: "spam".to_owned(), keeps_text: true });
+        }
         _ => return None,
     };
     if text.body.starts_with(b"spam") {

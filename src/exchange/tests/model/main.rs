@@ -6,7 +6,10 @@
 #![allow(clippy::unwrap_used, clippy::print_stderr, reason = "a test")]
 
 mod cases;
+mod changes;
 mod checks;
+mod everyday;
+mod files;
 mod golden;
 mod link;
 mod node;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use roost_exchange::Answer;
-use roost_exchange::site::{Known, Outgoing};
+use roost_exchange::site::{Known, Outgoing, Uploads};
 use roost_storage::command::Command;
 use roost_storage::model::{ConversationId, SiteId, UserId};
 use roost_storage::sites::{Link, MessageId, Secret, SiteChange, Trouble};
@@ -27,6 +27,7 @@ pub(crate) struct Site {
     pub(crate) name: SiteId,
     pub(crate) node: Node,
     pub(crate) known: Known,
+    pub(crate) uploads: Uploads,
     /// An answer that is on its way.
     pub(crate) late: Option<(Outgoing, Result<Answer, Trouble>)>,
     /// The body of each message's last edit here.
@@ -63,6 +64,7 @@ impl World {
             name: name.parse().unwrap(),
             node: Node::new(epoch, now_ms),
             known: Known::Nothing,
+            uploads: Uploads::Unknown,
             late: None,
             edits: BTreeMap::new(),
             refused: BTreeSet::new(),
@@ -156,7 +158,7 @@ impl World {
                 site.edits.clear();
             }
             if place == Some(index) {
-                (site.known, site.late) = (Known::Nothing, None);
+                (site.known, site.uploads, site.late) = (Known::Nothing, Uploads::Unknown, None);
             }
         }
         self.was_hub_restored |= place.is_none();
@@ -173,8 +175,10 @@ impl World {
             let ms = world.rng.random_range(0..2_000);
             world.pass(ms);
             match world.rng.random_range(0..200) {
-                0..100 => world.write(place),
-                100..122 => world.administer(),
+                0..72 => world.write(place),
+                72..100 => world.change(place),
+                100..117 => world.administer(),
+                117..122 => world.administer_team(),
                 122..172 if is_up[site] => world.exchange(site, true),
                 172..180 => is_up[site] ^= true,
                 180..188 => drop(world.node(place).work()),
@@ -196,6 +200,7 @@ impl World {
         }
         world.converge();
         world.check_copies();
+        world.check_everyday();
         for place in [None, Some(0), Some(1)] {
             world.node(place).store.checkpoint().unwrap();
             world.node(place).restart();
@@ -229,12 +234,14 @@ impl World {
                 self.sites[site].late = None;
                 self.exchange(site, false);
                 self.repair(site);
-                let Site { node, known, .. } = &self.sites[site];
+                let Site { node, known, uploads, .. } = &self.sites[site];
                 let link = self.link(site);
                 is_quiet &= matches!(known, Known::CaughtUp(..))
                     && link.written == link.confirmed
+                    && *uploads == Uploads::Awaited(None)
                     && node.view(|view| Ok(view.count_wants()? + view.erasures()?.len())) == 0;
             }
+            is_quiet &= (0..2).all(|site| self.next_download(site).is_none());
             if is_quiet && before == self.hub.store.queue_bounds(&UserId::feed()).unwrap() {
                 return;
             }

@@ -19,20 +19,20 @@ use crate::world::{USERS, World, user};
 const ATTEMPT: Attempt = Attempt(1);
 
 impl World {
-    fn any_user(&mut self) -> UserId {
+    pub(crate) fn any_user(&mut self) -> UserId {
         user(USERS.choose(&mut self.rng).unwrap())
     }
 
-    fn some_users(&mut self) -> Vec<UserId> {
+    pub(crate) fn some_users(&mut self) -> Vec<UserId> {
         (0..self.rng.random_range(1..5)).map(|_| self.any_user()).collect()
     }
 
-    fn client_id(&mut self) -> ClientId {
+    pub(crate) fn client_id(&mut self) -> ClientId {
         self.count += 1;
         self.count.to_string().parse().unwrap()
     }
 
-    fn body(&mut self) -> Bytes {
+    pub(crate) fn body(&mut self) -> Bytes {
         let word = ["spam", "rude", "text"][self.rng.random_range(0..14usize).min(2)];
         format!("{word} {}", self.count).into()
     }
@@ -130,13 +130,16 @@ impl World {
         }
     }
 
-    pub(crate) fn write(&mut self, place: Option<usize>) {
+    /// `None` if no token works for the one who was drawn.
+    pub(crate) fn any_author(&mut self, place: Option<usize>) -> Option<UserId> {
         let people = self.node(place).view(|view| view.local_people());
         let by = people.choose(&mut self.rng).cloned().unwrap_or_else(|| self.any_user());
-        // No token works for them.
-        if self.node(place).view(|view| view.access(&by)).suspended_at_ms.is_some() {
-            return;
-        }
+        let node = self.node(place);
+        (!node.view(|view| view.access(&by)).is_locked_out(node.now_ms)).then_some(by)
+    }
+
+    pub(crate) fn write(&mut self, place: Option<usize>) {
+        let Some(by) = self.any_author(place) else { return };
         let own = self.node(place).view(|view| view.conversations_of(&by, None, 99));
         let (choice, body, other) = (self.rng.random_range(0..40), self.body(), self.any_user());
         let id = match own.choose(&mut self.rng) {

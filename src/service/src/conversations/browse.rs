@@ -53,7 +53,7 @@ fn listed(
         name: record.name.map(CompactString::from),
         picture: card.picture,
         data: card.data,
-        member_count: view.member_count(&id)? as u64,
+        member_count: view.listed_member_count(&id)?,
         terms: terms_out(record.terms, &controls),
         joined: view.role_of(user, &id)?.is_some(),
         readable: view.may_read(user, &id)?,

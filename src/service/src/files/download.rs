@@ -14,6 +14,11 @@ use roost_storage::Fault;
 use roost_storage::files::{FileId, FileRecord, Holder, Part};
 use roost_storage::model::UserId;
 
+use crate::errors::error;
+use roost_protocol::{ErrorCode, Reason};
+use roost_storage::command::Command;
+use roost_storage::model::SiteId;
+use roost_storage::sites::Item;
 use roost_storage::store::View;
 use serde::{Deserialize, Serialize};
 use tokio::sync::OwnedSemaphorePermit;
@@ -29,6 +34,8 @@ use crate::{Authenticated, Service};
 
 /// The number of leading bytes used to detect a file's format.
 const MAGIC_BYTES: u32 = 16;
+/// How long a reader should wait for a file that is at another place, in milliseconds.
+const WAITING_RETRY_MS: u64 = 3_000;
 /// Parts to prefetch for a file in the bucket, to hide request latency.
 const READ_AHEAD: u64 = 3;
 
@@ -247,14 +254,26 @@ impl Service {
         slot: Slot,
     ) -> Result<Download, ErrorBody> {
         let now_ms = self.cluster.unix_ms();
+        let holder = download_request.holder.clone();
         let found = self.reads.view(move |view| {
             let Some(record) = download_request.find(view, now_ms)? else { return Ok(None) };
-            let parts = view.parts(record.upload.file.id)?;
-            let is_moved = view.bucket_copy(record.upload.file.id)?.is_some();
+            let (id, awaited) = (record.upload.file.id, view.awaited_from(&record)?);
+            let (parts, is_moved) = (view.parts(id)?, view.bucket_copy(id)?.is_some());
             // It may have been deleted between the two reads.
-            Ok((parts.len() == record.parts() as usize).then_some((record.upload, parts, is_moved)))
+            let is_whole = record.is_complete() && parts.len() == record.parts() as usize;
+            Ok((is_whole || awaited.is_some()).then_some((record.upload, parts, is_moved, awaited)))
         });
-        let (upload, parts, is_moved) = found.await?.ok_or_else(no_file)?;
+        let (upload, parts, is_moved, awaited) = found.await?.ok_or_else(no_file)?;
+        if let Some((from, is_due)) = awaited {
+            if !is_due && from == SiteId::hub() && holder.is_some() {
+                let item = Box::new(Item::Fetch(upload.file.id, holder));
+                self.commit(Command::FromHub { step: 0, item }).await?;
+            }
+            let message = format!("this file is waiting to cross the link from {from}");
+            return Err(error(ErrorCode::NotAvailable, message)
+                .because(Reason::FileWaiting)
+                .after_ms(WAITING_RETRY_MS));
+        }
         Ok(Download {
             file: attachment_out(&upload.file),
             beginning: Bytes::new(),

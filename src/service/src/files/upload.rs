@@ -11,8 +11,8 @@ use roost_config::auth::Rights;
 use roost_protocol::{self as protocol, ErrorBody, ErrorCode, Reason, ReasonValues, build};
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::files::{
-    Attachment, FileCommand, FileId, FileRecord, Keeping, MAX_FILE_NAME_BYTES, MAX_PART_BYTES,
-    MAX_UPLOAD_METADATA_BYTES, Upload,
+    Attachment, FILE_OVERHEAD_BYTES, FileCommand, FileCopy, FileId, FileRecord, Keeping,
+    MAX_FILE_NAME_BYTES, MAX_PART_BYTES, MAX_UPLOAD_METADATA_BYTES, Upload,
 };
 use roost_storage::messages::MAX_CONTENT_TYPE_BYTES;
 use roost_storage::model::UserId;
@@ -250,26 +250,59 @@ impl Service {
         let (user, now_ms) = (acting_user(by, None)?, self.cluster.unix_ms());
         let exists = |record: &FileRecord| match record.keeping {
             Keeping::Unsent(until_ms) => now_ms < until_ms,
-            Keeping::Held(_) => true,
+            // A link brings the bytes of one that is held earlier.
+            Keeping::Held(_) => record.is_complete(),
             Keeping::Over => false,
         };
         let record = self.reads.view(move |view| view.file(id)).await?.filter(exists);
         record.filter(|record| user.is_none() || record.owner == user).ok_or_else(no_file)
     }
 
+    /// Refuses a file that this node takes from nobody.
+    fn check_file_size(&self, size: u64) -> Result<(), ErrorBody> {
+        match self.options.max_file_bytes {
+            0 => Err(error(ErrorCode::Forbidden, "uploads are turned off (max_file_size)")
+                .because(Reason::UploadsOff)),
+            max if size > max => {
+                Err(error(ErrorCode::TooLarge, format!("the file is longer than {max} bytes"))
+                    .because(Reason::FileTooLarge)
+                    .with_values(build!(ReasonValues { max_bytes: Some(max) })))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses the new files of a site's write, if their sender could not upload them here.
+    pub(crate) fn check_announced(
+        &self,
+        user: &UserId,
+        copies: &[FileCopy],
+    ) -> Result<(), ErrorBody> {
+        let (used, quota) = self
+            .reads
+            .read_inline(|view| Ok((view.file_usage(Some(user))?, view.file_quota(user)?)))?;
+        let (mut bytes, quota) =
+            (used.charged(), quota.unwrap_or_else(|| self.default_file_quota()));
+        for file in copies.iter().flat_map(FileCopy::parts) {
+            let known = self.reads.read_inline(|view| view.file(file.id))?;
+            if known.is_none_or(|it| it.keeping == Keeping::Over) {
+                self.check_file_size(file.size)?;
+                bytes += file.size + FILE_OVERHEAD_BYTES;
+                if bytes > quota {
+                    return Err(error(
+                        ErrorCode::TooLarge,
+                        "the file does not fit in the user's quota",
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// The upload that a request asks for.
     fn validate(&self, request: NewFile, is_resumable: bool) -> Result<Upload, ErrorBody> {
-        let max = self.options.max_file_bytes;
-        if max == 0 {
-            return Err(error(ErrorCode::Forbidden, "uploads are turned off (max_file_size)")
-                .because(Reason::UploadsOff));
-        }
+        self.check_file_size(request.size.unwrap_or(0))?;
         let size = request.size.ok_or_else(|| bad_request("the file's length is missing"))?;
-        if size > max {
-            return Err(error(ErrorCode::TooLarge, format!("the file is longer than {max} bytes"))
-                .because(Reason::FileTooLarge)
-                .with_values(build!(ReasonValues { max_bytes: Some(max) })));
-        }
         check_text("name", request.name.as_deref(), MAX_FILE_NAME_BYTES)?;
         check_text("content_type", request.content_type.as_deref(), MAX_CONTENT_TYPE_BYTES)?;
         if request.width.is_some() != request.height.is_some() {

@@ -3,7 +3,7 @@
 //! A URL's grant says who reads what, with which token and until when, under an HMAC-SHA-256 with a key of the cluster. It
 //! only stands in for the token: whether the reader sees the file, and is still signed in, is checked at each request.
 
-use roost_api::files::{FileUrls, WantedUrls};
+use roost_api::files::{FileUrls, FileWaiting, WantedUrls};
 use roost_config::auth::{self, Identity, Issuer, KeyHash, Rights};
 use roost_protocol::{ErrorBody, ErrorCode, Reason};
 use roost_storage::model::{DeviceId, SettingId, UserId};
@@ -69,11 +69,16 @@ impl Service {
             let find = |request: DownloadRequest| {
                 let named = request.reader.as_ref().filter(|_| is_backend);
                 let reader_from_ms = named.map(|user| valid_from_ms(view, user)).transpose()?;
-                Ok(request.find(view, now_ms)?.map(|_| (request, reader_from_ms)))
+                let Some(record) = request.find(view, now_ms)? else { return Ok((None, None)) };
+                let waiting = view.awaited_from(&record)?.map(|(_, is_due)| match is_due {
+                    true => FileWaiting::Coming,
+                    false => FileWaiting::OnRequest,
+                });
+                Ok((Some((request, reader_from_ms)), waiting))
             };
-            readings.into_iter().map(find).collect::<Result<Vec<_>, _>>()
+            readings.into_iter().map(find).collect::<Result<(Vec<_>, Vec<_>), _>>()
         });
-        let (readable, key) =
+        let ((readable, waiting), key) =
             (readable.await?, SigningKey::get_or_create(self, about_key()).await?);
         // A retirement replaces the key afterwards, so a token that is still valid has not got the new one.
         by.check_not_revoked(self)?;
@@ -102,6 +107,7 @@ impl Service {
         let urls = FileUrls {
             urls: readable.into_iter().map(|download_request| download_request.map(sign)).collect(),
             valid_ms: FILE_URL_MS,
+            waiting: if waiting.iter().any(Option::is_some) { waiting } else { Vec::new() },
         };
         Ok(urls)
     }

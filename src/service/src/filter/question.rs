@@ -22,6 +22,11 @@ pub(crate) trait Content: Sync {
     fn files(&self) -> &[FileRef] {
         &[]
     }
+
+    /// The files of a site's write, which only the write itself describes.
+    fn announced_files(&self) -> &[Attachment] {
+        &[]
+    }
 }
 
 /// The files that a write attaches, as far as they exist. They may have been uploaded at another node a moment ago.
@@ -30,7 +35,7 @@ pub(super) async fn files_of(
     content: &dyn Content,
 ) -> Result<Vec<Attachment>, ErrorBody> {
     let Files::Asked(files) = crate::files::parse_refs(content.files())? else {
-        return Ok(Vec::new());
+        return Ok(content.announced_files().to_vec());
     };
     service.read_barrier().await?;
 

@@ -4,7 +4,6 @@ use roost_api::retention::{Hold, Holds, NewHold};
 use roost_protocol::{Done, ErrorBody, build};
 use roost_storage::command::Command;
 use roost_storage::legal_holds::HoldSubject;
-use roost_storage::sites::SiteState;
 
 use crate::convert::{conversation_id, user_id};
 use crate::{Admin, Service, profiles};
@@ -31,9 +30,16 @@ impl Service {
                 }
                 holds.push(hold);
             }
-            let linked =
-                view.sites()?.into_iter().filter(|(_, site)| site.state != SiteState::Revoked);
-            let missed_sites = linked.map(|(name, _)| name.to_string()).collect();
+            let (newest_ms, mut missed_sites) =
+                (holds.iter().map(|it| it.since_ms).max(), Vec::new());
+            for (name, site) in view.sites()? {
+                if site.key.is_some()
+                    && Some(site.settled.at_ms) <= newest_ms
+                    && site.contact.roster != view.roster(&name)?.hash()
+                {
+                    missed_sites.push(name.to_string());
+                }
+            }
             Ok(Holds { holds, preserved: view.preserved_count()?, missed_sites })
         });
         found.await

@@ -7,7 +7,9 @@ use std::collections::HashMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
-use roost_api::incoming::{HOOK_PATH, IncomingWebhook, IncomingWebhooks, NewIncomingWebhook};
+use roost_api::incoming::{
+    BOT_KEY, HOOK_PATH, IncomingWebhook, IncomingWebhooks, NewIncomingWebhook,
+};
 use roost_api::{Deleted, usage};
 use roost_protocol::limits::{MAX_MENTIONS, MAX_NAME_BYTES};
 use roost_protocol::{ErrorBody, ErrorCode, Profile, SendMessage, Target, build};
@@ -23,7 +25,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
-use crate::convert::conversation_id;
+use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error, field, submit_error};
 use crate::limits::check_text;
 use crate::policies::rates::{Allowance, Allowances};
@@ -39,6 +41,9 @@ struct Stored {
     conversation: ConversationId,
     created_at_ms: u64,
     secret_hash: String,
+    /// At a site, which creates no users: the person as whom it posts, and its own name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    person: Option<(UserId, String)>,
 }
 
 /// Why a post is refused.
@@ -61,6 +66,7 @@ impl From<ErrorBody> for Refusal {
 pub struct Opened {
     bot: UserId,
     conversation: ConversationId,
+    person: Option<(UserId, String)>,
     /// That it was not revoked since.
     condition: Condition,
 }
@@ -71,11 +77,13 @@ fn hash(secret: &str) -> String {
 
 fn described(view: &View<'_>, id: &WebhookId, stored: &Stored) -> Result<IncomingWebhook, Fault> {
     let profile = id.as_str().parse().map_or(Ok(None), |bot| profiles::shown(view, &bot))?;
+    let (user, name) = stored.person.clone().unzip();
     Ok(IncomingWebhook {
+        user: user.map(|it| it.to_string()),
         id: id.to_string(),
         conversation_name: view.conversation(&stored.conversation)?.and_then(|it| it.name),
         conversation: stored.conversation.to_string(),
-        name: profile.and_then(|it| it.name).unwrap_or_default().into(),
+        name: name.or(profile.and_then(|it| it.name).map(Into::into)).unwrap_or_default(),
         created_at_ms: stored.created_at_ms,
         url: None,
     })
@@ -111,18 +119,29 @@ impl Service {
         let Some(record) = record.filter(|_| !conversation.is_direct()) else {
             return Err(error(ErrorCode::NotFound, "group or channel not found"));
         };
+        let person = self.person_for_hook(request.user.as_deref(), &conversation)?;
         let id = format!("hook-{:012x}", rand::random::<u64>() >> 16);
         let (bot, hook) =
             (UserId::new(&id).expect("a short ID"), WebhookId::new(&id).expect("a short ID"));
         let secret = URL_SAFE_NO_PAD.encode(rand::random::<[u8; 24]>());
-        let stored =
-            Stored { conversation, created_at_ms: self.unix_ms(), secret_hash: hash(&secret) };
+        let person = person.map(|user| (user, name.to_owned()));
+        let stored = Stored {
+            conversation,
+            created_at_ms: self.unix_ms(),
+            secret_hash: hash(&secret),
+            person,
+        };
         let profile = encode_profile(&build!(Profile { name: Some(name.into()) }));
         // First, since the limit may refuse it. Nobody knows the secret before the bot exists.
         self.commit(metadata_command(MetadataKey::IncomingWebhook(hook), Some(&stored))?).await?;
-        self.commit(Command::SetKind { user: bot.clone(), kind: Some(UserKind::Bot) }).await?;
-        self.commit(Command::SetMetadata { about: MetadataKey::User(bot), value: Some(profile) })
+        if stored.person.is_none() {
+            self.commit(Command::SetKind { user: bot.clone(), kind: Some(UserKind::Bot) }).await?;
+            self.commit(Command::SetMetadata {
+                about: MetadataKey::User(bot),
+                value: Some(profile),
+            })
             .await?;
+        }
         let base = active::load(self)?.sign_in_url.clone().unwrap_or(default_url);
         Ok(IncomingWebhook {
             url: Some(base + &HOOK_PATH.fill([&format!("{id}.{secret}")])),
@@ -130,8 +149,29 @@ impl Service {
             conversation: request.conversation,
             conversation_name: record.name,
             name: name.to_owned(),
+            user: request.user,
             created_at_ms: stored.created_at_ms,
         })
+    }
+
+    /// The person as whom a new webhook posts; `None` unless this cluster is a site.
+    fn person_for_hook(
+        &self,
+        user: Option<&str>,
+        id: &ConversationId,
+    ) -> Result<Option<UserId>, ErrorBody> {
+        let user = field("user", user.map(user_id).transpose())?;
+        let problem = self.reads.read_inline(|view| {
+            Ok(match (&user, view.is_site()?) {
+                (None, false) => None,
+                (Some(_), false) => Some("only a site's webhook posts as a `user`"),
+                (Some(user), true) if !view.is_stranger(user)? && view.role_of(user, id)?.is_some() => None,
+                (_, true) => Some(
+                    "a site's webhook posts as one of the site's people who is a member; name that `user` with `--as`",
+                ),
+            })
+        })?;
+        problem.map_or(Ok(user), |problem| Err(bad_request(problem)))
     }
 
     /// Revokes an incoming webhook. Its messages keep their name.
@@ -158,15 +198,19 @@ impl Service {
         }
         let value: Option<Bytes> = self.reads.metadata(&about)?;
         let stored = decode::<Stored>(value.as_ref()).filter(|it| it.secret_hash == hash(secret));
-        let conversation = stored.ok_or(Refusal::UnknownUrl)?.conversation;
+        let Stored { conversation, person, created_at_ms, .. } =
+            stored.ok_or(Refusal::UnknownUrl)?;
+        let sender = person.as_ref().map_or(&bot, |(user, _)| user);
         let is_stopped = self.reads.read_inline(|view| {
-            Ok(view.access(&bot)?.suspended_at_ms.is_some() || view.deleted_to_ms(&bot)?.is_some())
+            Ok(view.access(sender)?.is_locked_out(self.unix_ms())
+                || view.deleted_to_ms(sender)? >= Some(created_at_ms)
+                || view.is_stranger(sender)?)
         })?;
         if is_stopped {
             return Err(Refusal::UnknownUrl);
         }
         self.rate_limiters.take_fixed(&bot, Allowance::HookPosts)?;
-        Ok(Opened { bot, conversation, condition: Condition::Metadata { about, value } })
+        Ok(Opened { bot, conversation, person, condition: Condition::Metadata { about, value } })
     }
 
     /// Posts a payload in Slack's format. It cannot choose another conversation, name or picture.
@@ -187,7 +231,9 @@ impl Service {
             Instant::now(),
         )?;
         let mentions = text.mentions.iter().filter(|id| UserId::new(id).is_ok()).take(MAX_MENTIONS);
+        let (person, name) = hook.person.unzip();
         let send = build!(SendMessage {
+            data: name.map(|name| (BOT_KEY.into(), name.into())).into_iter().collect(),
             target: Target::Conversation(hook.conversation.as_str().into()),
             client_id: unique_key(),
             mentions: mentions.map(Into::into).collect(),
@@ -196,10 +242,12 @@ impl Service {
             body: text.body.into()
         });
         let (caller, settings) = (Caller::Backend { is_privileged: true }, active::load(self)?);
-        let FullAnswer { answer, extras } =
-            self.check_send(caller, &hook.bot, send, &settings).await?;
-        let (target, attempt) =
-            (messages::Target::Announcement(hook.conversation), Attempt(rand::random()));
+        let (user, target) = match person {
+            Some(user) => (user, messages::Target::Conversation(hook.conversation)),
+            None => (hook.bot, messages::Target::Announcement(hook.conversation)),
+        };
+        let FullAnswer { answer, extras } = self.check_send(caller, &user, send, &settings).await?;
+        let attempt = Attempt(rand::random());
         let payload = PostRequest::Message {
             target,
             body: answer.body,
@@ -207,13 +255,8 @@ impl Service {
             ttl_ms: None,
             extras,
         };
-        let post = Command::Post {
-            user: hook.bot,
-            client_id: answer.client_id,
-            attempt,
-            asked: None,
-            payload,
-        };
+        let post =
+            Command::Post { user, client_id: answer.client_id, attempt, asked: None, payload };
         match self.submit(post.only_if(hook.condition), self.deadline()).await {
             Ok(_) => Ok(()),
             Err(roost_cluster::SubmitError::Rejected(Rejection::Changed)) => {

@@ -51,6 +51,7 @@ fn print_site(hub: &str, site: &SiteStatus) {
     say!("people: {}", site.people.len());
     say!("unsent writes: {}{}", number(site.unsent), since.unwrap_or_default());
     say!("copies to fetch: {}", number(site.incoming));
+    say!("files to fetch: {}", number(site.waiting_files));
     say!("refused writes: {}", number(site.refused));
     say!("skipped messages: {}", number(site.skipped));
 }
@@ -64,6 +65,7 @@ fn print_hub(sites: &[SiteStatus]) {
             moment(site.contact_ms),
             site.unsent.to_string(),
             site.incoming.to_string(),
+            site.waiting_files.to_string(),
             moment(site.current_to_ms),
             if site.is_access_pending { "pending" } else { "-" }.to_owned(),
             site.refused.to_string(),
@@ -77,6 +79,7 @@ fn print_hub(sites: &[SiteStatus]) {
         "last contact",
         "unsent",
         "behind",
+        "files",
         "current to",
         "access",
         "refused",
@@ -118,7 +121,7 @@ pub(super) async fn refused(Inquiry { json, target }: &Inquiry) -> anyhow::Resul
         [
             time(it.written_at_ms),
             cell(Some(&it.user)),
-            cell(Some(&it.conversation)),
+            cell(it.conversation.as_deref()),
             cell(Some(&it.action)),
             text(&it.reason).into_owned(),
             text(it.text.as_deref().unwrap_or("-")).into_owned(),

@@ -1,6 +1,7 @@
 //! The golden vectors of hubs and sites. What also travels on their link has its vectors in `src/exchange/tests`.
 
 use roost_storage::command::Command;
+use roost_storage::files::FileId;
 use roost_storage::messages::Extras;
 use roost_storage::model::SiteId;
 use roost_storage::sites::{
@@ -17,7 +18,7 @@ const CONTACT: Contact = Contact {
     at_ms: 300,
     cursor: 2,
     roster: 3,
-    accounts: 4,
+    erasures: 4,
     backlog: (5, 6),
     skew_ms: -7,
     version: 8,
@@ -39,7 +40,8 @@ pub(super) fn change() -> Command {
 
 pub(super) fn relayed() -> Command {
     let action = Action::Recall(message());
-    let request = Request { user: user("bob"), conversation: group(), at_ms: 300, action };
+    let request =
+        Request { user: user("bob"), conversation: group(), at_ms: 300, action, lost: None };
     let verdict = Some(Outcome::Adjusted);
     let relayed = Relayed { site: ship(), key: [2; 32], after: POSITION, request, verdict };
     Command::FromSite(Box::new(relayed))
@@ -59,7 +61,7 @@ pub(super) fn join() -> Command {
         history: Some(Mark { epoch: 11, at: 12 }),
         cursor: Some(13),
         roster: 14,
-        accounts: Some(15),
+        erasures: Some(15),
         contact_ms: 16,
         trouble: Some(Trouble::Paused),
         skipped: 17,
@@ -84,6 +86,7 @@ pub(super) fn values(vectors: &mut Vectors) {
             Revoke: SiteChange::Revoke,
             Contact: SiteChange::Contact { key, contact: CONTACT, settled: Some(MOMENT) },
             Forget: SiteChange::Forget,
+            Lacks: SiteChange::Lacks(FileId([7; 16])),
         }
     );
     variants!(
@@ -103,6 +106,16 @@ pub(super) fn values(vectors: &mut Vectors) {
             Recall: RefusedAction::Recall,
             React: RefusedAction::React,
             Create: RefusedAction::Create,
+            Add: RefusedAction::Add,
+            Remove: RefusedAction::Remove,
+            Leave: RefusedAction::Leave,
+            Join: RefusedAction::Join,
+            Describe: RefusedAction::Describe,
+            Pin: RefusedAction::Pin,
+            Profile: RefusedAction::Profile,
+            Relate: RefusedAction::Relate,
+            Report: RefusedAction::Report,
+            RemoveFile: RefusedAction::RemoveFile,
         }
     );
     let site = Site {

@@ -1,4 +1,4 @@
-//! A client in a run with [sites](crate::sites), which stays at one place and issues each kind of write that is relayed.
+//! A client in a run with [sites](crate::sites), which stays at one place and writes text, reads, and changes its groups.
 //!
 //! It finds its conversations and messages in the place's reference store, and repeats each write until it is answered.
 
@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use roost_config::keys::TokenKeys;
 use roost_protocol::{
-    CompactString, ConversationKind, CreateConversation, Edit, ErrorCode, React, Recall, Request,
-    Response, SendMessage, Target, build,
+    AddMembers, ChangeConversation, CompactString, ConversationKind, CreateConversation, Edit,
+    ErrorCode, Leave, MarkRead, Pin, React, Recall, Request, Response, SendMessage, Target, build,
 };
 use roost_storage::Fault;
 use roost_storage::model::ConversationId;
@@ -110,7 +110,13 @@ impl Resident {
             shared.record.trace(&format!("{user} calls {}: {result:?}", describe(&request)));
             match result {
                 Ok(response) => {
-                    if !matches!(request, Request::React(_)) {
+                    if matches!(
+                        request,
+                        Request::Send(_)
+                            | Request::Edit(_)
+                            | Request::Recall(_)
+                            | Request::CreateConversation(_)
+                    ) {
                         self.ledger.acknowledge(client_id);
                     }
                     return Some(response);
@@ -159,7 +165,7 @@ impl Resident {
         let conversation = CompactString::new(id.as_str());
         let send = message(Target::Conversation(conversation.clone()), client_id);
         let client_id = client_id.clone();
-        Ok(match random.within(0, 19) {
+        Ok(match random.within(0, 25) {
             _ if sender.is_none() => Request::Send(send),
             0..8 if is_own => {
                 let body = Some(format!("edit {client_id}").into());
@@ -174,6 +180,17 @@ impl Resident {
             }
             14..16 => Request::Send(build!(SendMessage { thread: Some(seq), ..send })),
             16 => Request::Send(build!(SendMessage { reply_to: Some(seq), ..send })),
+            20 | 21 => Request::Read(build!(MarkRead { conversation, seq })),
+            22 => Request::Pin(build!(Pin { conversation, seq, on: random.percent(70) })),
+            23 => Request::ChangeConversation(build!(ChangeConversation {
+                conversation,
+                name: Some(client_id)
+            })),
+            24 => {
+                let members = vec![CompactString::new(random.pick(&USERS))];
+                Request::AddMembers(build!(AddMembers { conversation, members }))
+            }
+            25 if random.percent(40) => Request::Leave(build!(Leave { conversation })),
             _ => Request::Send(send),
         })
     }

@@ -5,7 +5,7 @@ use roost_storage::members::MuteOrBan;
 use roost_storage::messages::Revision;
 use roost_storage::queues::ItemContent;
 use roost_storage::sites::{RefusedAction, SiteChange};
-use roost_storage::users::{AccessChange, UserKind};
+use roost_storage::users::AccessChange;
 
 use super::{HUB, SHIP, crew};
 use crate::world::{World, user};
@@ -148,27 +148,6 @@ fn the_filters_refusal_and_rewrite_come_down() {
     assert_eq!(world.texts(SHIP, &id), ["spam", "rude word"]);
     world.converge();
     world.assert_everywhere(&id, &["fine", "**** word"]);
-}
-
-#[test]
-fn a_site_has_no_guests() {
-    let (mut world, id) = crew();
-    world.say(SHIP, "ann", &id, "as a guest");
-    let guest = |name| Command::SetKind {
-        user: user(name),
-        kind: Some(UserKind::Guest { until_ms: None }),
-    };
-    let refusal = world.hub.run(guest("ann")).unwrap_err().to_string();
-    assert!(refusal.contains("roost site remove ship ann"), "{refusal}");
-    world.change_site(0, SiteChange::Remove(vec![user("ann")])).unwrap();
-    for name in ["ann", "gus"] {
-        world.hub.must(guest(name));
-    }
-    let added = world.change_site(0, SiteChange::Add(vec![user("gus")]));
-    assert!(matches!(added, Err(Rejection::BadRequest(_))), "{added:?}");
-    world.converge();
-    world.assert_everywhere(&id, &[]);
-    assert!(world.node(SHIP).view(|view| view.is_stranger(&user("ann"))));
 }
 
 #[test]

@@ -189,8 +189,8 @@ fn people_who_join_a_conversation_together_need_one_fill() {
         assert_eq!(world.node(SHIP).view(|view| view.member_count(&id)), people.len() + 1);
         world.link(0).step - before
     };
-    // The profiles of the two others come too.
-    assert!(entries(&["ann", "bob", "cat"]) <= entries(&["ann"]) + 2);
+    // The profiles and read positions of the two others come too.
+    assert!(entries(&["ann", "bob", "cat"]) <= entries(&["ann"]) + 4);
 }
 
 #[test]

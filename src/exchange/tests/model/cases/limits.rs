@@ -83,8 +83,6 @@ fn what_needs_the_hub_is_refused_at_a_site() {
             conversation: conversation(),
             members: vec![user("cat")],
         },
-        Command::Leave { user: bob(), conversation: conversation() },
-        Command::Leave { user: bob(), conversation: conversation() }.by_backend(),
         Command::SetRole {
             actor: admin.clone(),
             conversation: conversation(),
@@ -101,7 +99,6 @@ fn what_needs_the_hub_is_refused_at_a_site() {
         Command::Retain { actor: admin, conversation: conversation(), retention: forever },
         Command::DeleteConversation { conversation: conversation() },
         Command::ChangeAccess { user: bob(), change: AccessChange::Suspend(true), by_admin: true },
-        Command::SetMetadata { about: MetadataKey::User(user("new")), value: value.clone() },
         Command::SetMetadata { about: MetadataKey::policies(), value },
         Command::Site { site: "boat".parse().unwrap(), change: Box::new(SiteChange::Resume) },
     ];
