@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import os
 import time
+from datetime import UTC, datetime
 from urllib.parse import urlparse
 
 import pytest
+from harness.clocks import HOUR, Clock
 from harness.nodes import Node, until
 from harness.wire import Json, Refused
-from launcher import Relay
+from launcher import Relay, default_binary
 
 from sites.pair import Fleet, bodies, own, say
 
@@ -101,6 +103,59 @@ def test_text_overtakes_a_file_which_resumes_after_a_cut_a_crash_and_a_drop(flee
     fleet.shows(ship, [])
 
 
+def test_an_uploader_deletes_a_file_that_only_a_forward_has_brought_up(fleet: Fleet) -> None:
+    hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
+    ann = {"Authorization": f"Bearer {ship.token('ann')}"}
+    fleet.cut()
+    file, never_up = (send_file(ship, "ann", group, it) for it in (b"secret", b"draft"))
+    say(
+        ship,
+        "bob",
+        "look",
+        conversation=group,
+        files=[{"id": file, "conversation": group, "seq": 2}],
+    )
+    ship.api.act("ann", "recall", conversation=group, seq=2, client_id="r")
+    assert ship.api.request_once("DELETE", f"/v1/files/{never_up}", None, ann)[0] == 200
+    fleet.mend()
+    path = place_of(hub, "cleo", group, file)
+    assert download(hub, path) == b"secret"
+    assert ship.api.request_once("DELETE", f"/v1/files/{file}", None, ann)[0] == 200
+    until("it is removed there too", lambda: hub.api.request_once("GET", path)[0] == 404)
+    fleet.settle()
+    assert own(ship)["refused"] == 0
+
+
+def test_a_held_export_has_the_time_of_writing_and_outlasts_missing_files(fleet: Fleet) -> None:
+    fleet.link = Relay([fleet.hub.address], bytes_per_s=100_000, window=8)
+    fleet.url = f"https://{fleet.link.addresses[0]}"
+    hub, ship, group = fleet.hub, fleet.ship, fleet.group
+    hub.run("hold", "place", "--user", "ann")
+    fleet.join().cut()
+    file = send_file(ship, "ann", group, os.urandom(8 * MIB))
+    written = ship.api.history(group, None)[-1]["at_ms"]
+    before_arrival = datetime.fromtimestamp(written // 1000 + 1, UTC).isoformat()
+    time.sleep(2)
+    fleet.mend()
+    path = place_of(hub, "cleo", group, file)
+
+    def exported(name: str) -> Json:
+        out = fleet.folder / name / "export.jsonl"
+        out.parent.mkdir()
+        done = hub.attempt("export", group, "--until", before_arrival, "--out", str(out))
+        assert done.returncode == 0, done.stderr
+        assert file in done.stderr
+        lines = map(json.loads, out.read_text().splitlines())
+        return next(it for it in lines if it.get("body") == "a file")
+
+    assert exported("waiting")["written_at_ms"] == written
+    ship.api.act("ann", "recall", conversation=group, seq=2, client_id="r")
+    whole = f"/v1/files/{file}"
+    until("the hub has given it up", lambda: hub.api.request_once("GET", whole)[0] == 404)
+    assert not is_waiting(hub, path)
+    assert exported("recalled")["loss"] == "recalled"
+
+
 def test_the_hub_refuses_a_file_that_does_not_fit_its_quota(fleet: Fleet) -> None:
     hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
     hub.run("file", "quota", "ann", "10kB")
@@ -166,6 +221,26 @@ def test_a_read_position_follows_its_person(fleet: Fleet) -> None:
     until("it has come down", lambda: summary(ship, "bob", group)["unread"] == 0)
 
 
+def test_a_backlog_notifies_once_for_each_conversation_and_for_mentions(fleet: Fleet) -> None:
+    hub, group, clock = fleet.hub, fleet.group, Clock(fleet.folder)
+    clock.set(0)
+    fleet.ship = ship = Node(default_binary(), fleet.folder / "clocked")
+    clock.drive(ship)
+    fleet.stack.callback(ship.kill)
+    ship.serve()
+    fleet.join().cut()
+    ship.api.act("ann", "read", conversation=group, seq=1)
+    for body, mentions in ("one", []), ("two", []), ("three", ["ann"]), ("four", []):
+        say(hub, "cleo", body, conversation=group, mentions=mentions)
+    ship.kill()
+    clock.set(HOUR)
+    ship.serve()
+    fleet.mend()
+    fleet.shows(ship, ["welcome", "one", "two", "three", "four"])
+    asked = (ship.api.act("ann", "notification", conversation=group, seq=it) for it in range(2, 6))
+    assert [it["notify"] for it in asked] == [True, False, True, False]
+
+
 def test_a_guest_belongs_to_a_site_until_its_end_also_without_the_link(fleet: Fleet) -> None:
     hub, ship = fleet.join().hub, fleet.ship
     hub.run("user", "guest", "cleo", "--until=10s")
@@ -180,7 +255,7 @@ def test_a_site_has_its_own_incoming_webhooks(fleet: Fleet) -> None:
     hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
     create = ["webhook", "incoming", "create", group, "--name=Bilge"]
     assert "--as" in ship.run_failing(*create)
-    assert "--as" in ship.run_failing(*create, "--as=cleo")
+    assert "not one of the site's people" in ship.run_failing(*create, "--as=cleo")
     assert "only a site" in hub.run_failing(*create, "--as=ann")
     fleet.cut()
     path = urlparse(ship.run(*create, "--as=ann").strip()).path
@@ -188,7 +263,11 @@ def test_a_site_has_its_own_incoming_webhooks(fleet: Fleet) -> None:
     fleet.mend()
     fleet.shows(hub, ["welcome", "Pump 2 runs"])
     *_, message = hub.api.history(group, None)
-    assert (message["sender"], message["data"]) == ("ann", {"roost:bot": "Bilge"})
+    assert (message["sender"], message["data"]) == ("ann", {"roost.bot": "Bilge"})
+    seq = say(ship, "bob", "forged", conversation=group, data={"roost.bot": "Bilge"})["seq"]
+    assert "data" not in ship.api.history(group, None)[-1]
+    ship.api.act("bob", "edit", conversation=group, seq=seq, client_id="e", data={"roost.bot": "B"})
+    assert "data" not in ship.api.history(group, None)[-1]
     hub.run("site", "remove", "ship", "ann")
     until("Ann has gone home", lambda: own(ship)["people"] == ["bob"])
     assert ship.api.request_once("POST", path, b'{"text": "again"}')[0] == 404

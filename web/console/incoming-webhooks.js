@@ -27,11 +27,21 @@ async function create(api) {
   return confirmChange({
     title: say('create_title'),
     says: say('create_says'),
-    field: el('div', { class: 'stack' }, labelled(say('posts_as'), name), isSite && labelled(say('posts_for'), person), conversations.node),
+    field: el(
+      'div',
+      { class: 'stack' },
+      labelled(say('posts_as'), name),
+      isSite && labelled(say('posts_for'), person),
+      conversations.node,
+    ),
     action: say('create_do'),
     danger: false,
     async run() {
-      const request = { name: name.value.trim(), conversation: conversations.chosen()[0], ...(isSite && { user: person.value.trim() }) }
+      const request = {
+        name: name.value.trim(),
+        conversation: conversations.chosen()[0],
+        ...(isSite && { user: person.value.trim() }),
+      }
       const { id, url } = await api.change('POST', INCOMING, request)
       urls.add([{ id, name: request.name, secret: url }])
       if (location.hash !== '#/webhooks') return () => common('secret_waits', { view: common('webhooks') })

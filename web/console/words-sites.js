@@ -73,8 +73,7 @@ export const { say } = words(
       'Add the site’s people, and then enter this under Sites in its console, or give it to “roost site join”. It works once, until {time}. It is a secret, and stays in this tab only until you dismiss it or sign out.',
     add: 'Add people',
     add_title: 'Add people to {name}',
-    add_says:
-      'The site gets their conversations, and whoever holds its disk or console can act as them.',
+    add_says: 'The site gets their conversations, and whoever holds its disk or console can act as them.',
     ids: 'User IDs, one on each line',
     next: 'Next',
     copies_about: 'About this much will be copied to the site:',

@@ -51,7 +51,14 @@ export async function redeem(invitation) {
 }
 
 /** Stores a sign-in, and signs out whoever else was here. @param {import('../shared/provider.js').SignedIn} signedIn */
-export async function begin({ user, token, expires_at_ms, renewable, renewable_offline, credentials_not_asked }) {
+export async function begin({
+  user,
+  token,
+  expires_at_ms,
+  renewable,
+  renewable_offline,
+  credentials_not_asked,
+}) {
   await finishLeaving()
   const { session: before, absent } = read()
   const { device, signOuts } = browser.read()

@@ -9,8 +9,8 @@ pub const INCOMING_WEBHOOKS_PATH: &str = "/v1/incoming-webhooks";
 pub const INCOMING_WEBHOOK_PATH: PathTemplate<1> = PathTemplate::new("/v1/incoming-webhooks/{id}");
 pub const HOOK_PATH: PathTemplate<1> = PathTemplate::new("/v1/hooks/{secret}");
 
-/// The key in a message's `data` that has the name of the site's webhook which posted it.
-pub const BOT_KEY: &str = "roost:bot";
+/// The key in a message's `data` that has the name of the site's webhook which posted it. Sends and edits cannot set it.
+pub const BOT_KEY: &str = "roost.bot";
 
 /// An incoming webhook to create.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]

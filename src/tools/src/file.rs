@@ -71,7 +71,7 @@ enum FileCommand {
         #[command(flatten)]
         target: Target,
     },
-    /// Remove a file everywhere, including forwarded copies
+    /// Remove a file, including forwarded copies. At a site, the hub's copy stays
     ///
     /// Messages keep its name. Backups that have the file keep it.
     Remove {

@@ -287,11 +287,11 @@ impl View<'_> {
         due(self, place, limit)
     }
 
-    /// The place that still has a file's bytes, and whether they are due.
+    /// The place that still has a file's bytes, and whether they are due. A site's are due until it says that it lacks them.
     pub fn awaited_from(&self, record: &FileRecord) -> Result<Option<(SiteId, bool)>, Fault> {
         let Some(Awaited { from, .. }) = awaited(self, record)? else { return Ok(None) };
         let is_due = self.metadata_at(&due_key(&from, &record.upload.file))?.is_some();
-        Ok(Some((from, is_due)))
+        Ok((is_due || from == SiteId::hub()).then_some((from, is_due)))
     }
 
     /// The file that is the picture of a profile or a conversation.

@@ -17,13 +17,21 @@ const ashore = `http://${hub.addresses[0]}`
 const provider = new OidcProvider()
 await provider.start(origin, ashore)
 after(() => provider.stop())
-provider.accounts = { ann: { name: 'Ann Lee', groups: ['staff'] }, bob: { name: 'Bob Ray', groups: ['staff'] } }
+provider.accounts = {
+  ann: { name: 'Ann Lee', groups: ['staff'] },
+  bob: { name: 'Bob Ray', groups: ['staff'] },
+}
 
 /** @param {Cluster} place @param {string} url */
 const setProvider = (place, url) =>
   place.call('PUT', '/v1/sign-in/settings', {
     url,
-    provider: { issuer: provider.issuer, client_id: CLIENT.id, client_secret: CLIENT.secret, users: ['staff'] },
+    provider: {
+      issuer: provider.issuer,
+      client_id: CLIENT.id,
+      client_secret: CLIENT.secret,
+      users: ['staff'],
+    },
   })
 
 /** @param {string} account @param {string} at */

@@ -108,7 +108,12 @@ test('a message that the hub refuses stays with its author, who can send it agai
 
 test('an open channel that the site lacks is listed, and opens once it has arrived', async () => {
   const terms = { join: 'anyone', listed: true }
-  const { conversation } = await hub.act('cleo', 'create_conversation', { kind: 'group', name: 'Football', members: [], terms })
+  const { conversation } = await hub.act('cleo', 'create_conversation', {
+    kind: 'group',
+    name: 'Football',
+    members: [],
+    terms,
+  })
   await hub.act('cleo', 'send', { conversation, body: 'Kick-off at six' })
   await until('the site lists it', async () => (await ship.act('ann', 'browse')).conversations.length)
   const page = await annIn('Crew')
@@ -123,7 +128,8 @@ test('an open channel that the site lacks is listed, and opens once it has arriv
 
 test('a small file arrives by itself, and a large one says that it waits once it is asked for', async () => {
   const contents = { '<img src=x>.pdf': 'a', 'chart.bin': 'b'.repeat(2 ** 20 + 1) }
-  const upload = (/** @type {[string, string]} */ [name, text]) => ashore.upload(new Blob([text]), { user: 'cleo', name })
+  const upload = (/** @type {[string, string]} */ [name, text]) =>
+    ashore.upload(new Blob([text]), { user: 'cleo', name })
   const files = await Promise.all(Object.entries(contents).map(upload))
   await ashore.send('', { sender: 'cleo', conversation: office, files })
   const page = await annIn('Office')
@@ -141,9 +147,30 @@ test('a small file arrives by itself, and a large one says that it waits once it
   assert.equal(await response.text(), contents['chart.bin'])
 })
 
+test('a file that is attached without the link goes up with it', async () => {
+  const page = await annIn('Deck')
+  await link.cut()
+  const chooser = page.waitForEvent('filechooser')
+  await press(page, 'Attach files')
+  await (await chooser).setFiles({ name: 'log.txt', mimeType: 'text/plain', buffer: Buffer.from('calm') })
+  await write(page, 'The log')
+  await marksIn(page).waitFor()
+  await link.mend()
+  await until('the hub has it', async () => (await atHub(deck)).includes('The log'))
+  const { messages } = await hub.act('cleo', 'history', { conversation: deck })
+  assert.equal(messages.at(-1).files[0].name, 'log.txt')
+})
+
 test("a site's own webhook posts as a member, marked as a bot", async () => {
-  const { url } = await ship.call('POST', '/v1/incoming-webhooks', { conversation: crew, name: 'Bilge', user: 'ben' })
+  const { url } = await ship.call('POST', '/v1/incoming-webhooks', {
+    conversation: crew,
+    name: 'Bilge',
+    user: 'ben',
+  })
   const page = await annIn('Crew')
-  await fetch(`http://${ship.addresses[0]}${new URL(url).pathname}`, { method: 'POST', body: '{"text":"Pump 2 runs"}' })
+  await fetch(`http://${ship.addresses[0]}${new URL(url).pathname}`, {
+    method: 'POST',
+    body: '{"text":"Pump 2 runs"}',
+  })
   await page.getByRole('article', { name: /Ben.*Pump 2 runs.*Bilge.? \(bot\)/ }).waitFor()
 })

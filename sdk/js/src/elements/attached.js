@@ -145,6 +145,7 @@ function downloadLink(context, file, watch) {
       if (request) event.preventDefault()
       request?.()
     }
+    node.classList.toggle('waiting-file', Boolean(waiting))
     const note = waiting && `${details} · ${context.say(request ? 'fileOnRequest' : 'fileWaiting')}`
     detail.textContent = url ? details : (note ?? context.say('unavailable'))
   })

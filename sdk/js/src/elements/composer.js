@@ -12,7 +12,7 @@ import { isMarkdown, loadParser, MARKDOWN } from './markdown.js'
 import { Mentions } from './mentions.js'
 import { canRecord, Recording } from './recorder.js'
 import { h, render } from './render.js'
-import { mayAttach, slowModeOf } from './rights.js'
+import { may, slowModeOf } from './rights.js'
 import { mayMentionAll, offersAll, Roster } from './roster.js'
 import { durationOf, intervalOf } from './time.js'
 import { Tray } from './tray.js'
@@ -132,7 +132,7 @@ export class Composer {
     input.hidden = Boolean(recording)
     const send = say(edit ? 'save' : 'send')
     const row = this.#actions.row()
-    const [takesFiles, slowMs] = [!edit && mayAttach(this.#context, row), slowModeOf(row)]
+    const [takesFiles, slowMs] = [!edit && may(row, 'attach'), slowModeOf(row)]
     const lifetimeMs = row?.new_ttl_ms ?? Object(row?.retention).ttl_ms
     const toolAttributes = (/** @type {string} */ part) => ({
       class: 'icon-button attach',
@@ -238,7 +238,7 @@ export class Composer {
   /** Adds files to the next message. @param {File[]} files */
   attach(files) {
     if (!this.#destination || this.element.hidden || !this.#canStartAction()) return
-    if (!mayAttach(this.#context, this.#actions.row())) {
+    if (!may(this.#actions.row(), 'attach')) {
       this.#destination.draft.failure = this.#context.say('noFiles')
       return this.#context.changed()
     }

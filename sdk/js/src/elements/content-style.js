@@ -271,6 +271,11 @@ tr > .right {
   text-decoration: underline;
 }
 
+.file.waiting-file {
+  flex-wrap: wrap;
+  row-gap: 0;
+}
+
 .file-size {
   flex: none;
   font-size: 0.87em;

@@ -41,9 +41,6 @@ function derive(conversation, right) {
   return (terms[right] ?? (isForAdmins ? 'admins' : 'members')) === 'members'
 }
 
-/** A site takes no files, also in a conversation's first message. @param {import('./context.js').Context} context @param {Conversation | undefined} conversation */
-export const mayAttach = ({ site }, conversation) => !site && may(conversation, 'attach')
-
 /** The least time between two of the user's messages, in milliseconds. @param {Conversation | undefined} conversation */
 export const slowModeOf = (conversation) =>
   moderates(conversation) ? 0 : (conversation?.terms?.slow_ms ?? 0)
@@ -86,11 +83,10 @@ export function isAddressed(messages, index, user, { row, find }) {
 }
 
 /** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} conversation */
-export function whyReadOnly({ say, locale, isObserving, site }, conversation) {
+export function whyReadOnly({ say, locale, isObserving }, conversation) {
   if (isObserving) return say('observing')
   if (!conversation || may(conversation, 'write')) return ''
   if (conversation.terms?.archived) return say('whyArchived')
-  if (conversation.preview && site) return say('joinAtHub')
   if (!isMuted(conversation))
     return say(conversation.terms?.managed || moderates(conversation) ? 'cannotWrite' : 'readOnly')
   const until = new Date(conversation.muted_until_ms ?? 0)

@@ -33,7 +33,7 @@ export function writtenText(context, message) {
 }
 
 /** The name of the site's webhook that has posted a message in its sender's name. @param {Message} message */
-export const hookOf = ({ data }) => data?.['roost:bot'] ?? ''
+export const hookOf = ({ data }) => data?.['roost.bot'] ?? ''
 
 /** The open conversations that a client has joined at a site, and that may not have arrived. @type {WeakMap<object, Set<string>>} */
 const joins = new WeakMap()

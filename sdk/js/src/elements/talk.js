@@ -14,7 +14,7 @@ import { findBySeq } from './quote.js'
 import { isLoadedAfter, messagesAfter, ReadTracker } from './reading.js'
 import { drawRefused } from './refused.js'
 import { h, render } from './render.js'
-import { may, mayAttach, mayChange, whyReadOnly } from './rights.js'
+import { may, mayChange, whyReadOnly } from './rights.js'
 import { PaneHeader } from './talk-header.js'
 import { Transcript } from './transcript.js'
 import { showUnread, unreadBadge } from './unread.js'
@@ -338,7 +338,7 @@ export class ChatPane {
     const other = row?.with ?? target.to
     const names = { title: context.subjectOf(row, other).title, name: nameOf(client.user) }
     const readOnly = this.#whyReadOnly()
-    const isJoinable = row?.preview && !row.terms?.archived && !context.site
+    const isJoinable = row?.preview && !row.terms?.archived
     const attempt = (/** @type {Promise<unknown>} */ action) => this.#attempt(action)
     this.#composer.element.hidden = this.#access === 'refused' || Boolean(readOnly)
     if (this.#composer.element.hidden) this.#composer.stopRecording()
@@ -362,7 +362,7 @@ export class ChatPane {
     if (!thread) this.#updateUnreadDivider(target, draft)
     this.#drawMessages(target, names)
     this.element.ariaLabel = say(thread ? 'threadOf' : 'chatWith', names)
-    this.element.dataset.drop = readOnly || say(mayAttach(context, row) ? 'dropHere' : 'noFiles')
+    this.element.dataset.drop = readOnly || say(may(row, 'attach') ? 'dropHere' : 'noFiles')
     clearTimeout(this.#muteTimer)
     const muteRemainingMs = (row?.muted_until_ms ?? 0) - Date.now()
     if (muteRemainingMs >= 0)

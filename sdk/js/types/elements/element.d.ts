@@ -39,7 +39,6 @@ export declare class RoostElement extends Base {
         archiveTitle: string;
         archiveText: string;
         unarchive: string;
-        joinAtHub: string;
         whyArchived: string;
         whyGuest: string;
         makeOwner: string;

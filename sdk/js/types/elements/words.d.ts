@@ -24,7 +24,6 @@ export declare const ENGLISH: {
     archiveTitle: string;
     archiveText: string;
     unarchive: string;
-    joinAtHub: string;
     whyArchived: string;
     whyGuest: string;
     makeOwner: string;

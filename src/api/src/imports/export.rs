@@ -54,6 +54,9 @@ pub struct ExportedMessage {
     /// Whether a file of it was removed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_removed_files: bool,
+    /// When it was written at another place, in milliseconds since the Unix epoch. Its `at_ms` is then when it arrived.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub written_at_ms: Option<u64>,
 }
 
 /// A file in an export.
@@ -71,6 +74,9 @@ pub struct ExportedFile {
     /// The `client_id` of its thumbnail's upload.
     #[serde(default, skip_serializing_if = "is_default")]
     pub thumbnail_client_id: Option<String>,
+    /// Whether its bytes have not crossed a site's link.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lacks_bytes: bool,
 }
 
 /// Where a list continues.

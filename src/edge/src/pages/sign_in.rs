@@ -41,7 +41,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .errors(&[401, 403, 404, 429, 503]),
         post(RENEWAL_PATH, "renewSignIn", bind!(sign_in.renew_sign_in(&by)))
             .audit(Audit::Never)
-            .summary("Renew the token of an invited device")
+            .summary("Renew the token of an invited device, or at a site whose provider is unreachable")
             .ok(200, "The token"),
         get(OWN_DEVICES_PATH, "listOwnDevices", bind!(sign_in.own_devices(&by)))
             .summary("List the devices of the person who has signed in")

@@ -52,7 +52,7 @@ pub fn supply(
     let is_shown = files.iter().any(|file| file.id == *id || file.thumbnail == Some(*id));
     Ok(match view.file(*id)?.filter(|it| is_shown && *offset < it.upload.file.size) {
         Some(record) if record.is_complete() => Ok(record),
-        Some(_) => Err(Chunk::Later),
-        None => Err(Chunk::Never),
+        Some(record) if view.awaited_from(&record)?.is_some() => Err(Chunk::Later),
+        _ => Err(Chunk::Never),
     })
 }

@@ -165,7 +165,8 @@ impl Export<'_, '_> {
             is_final,
             ..Default::default()
         };
-        Ok(ExportedMessage { seq: it.seq, message, files, has_removed_files })
+        let written_at_ms = it.origin.map(|it| it.written_at_ms);
+        Ok(ExportedMessage { seq: it.seq, message, files, has_removed_files, written_at_ms })
     }
 
     fn reactions(&self, message: &Message) -> Result<Vec<ImportReaction>, Fault> {
@@ -244,7 +245,9 @@ pub(super) fn picture(
 fn file(view: &View<'_>, id: FileId) -> Result<Option<ExportedFile>, Fault> {
     let Some(record) = view.file(id)? else { return Ok(None) };
     let thumbnail = record.upload.file.thumbnail.map_or(Ok(None), |id| view.file(id))?;
+    let thumbnail = thumbnail.filter(|it| it.is_complete());
     Ok(Some(ExportedFile {
+        lacks_bytes: !record.is_complete(),
         file: attachment_out(&record.upload.file),
         client_id: record.upload.client_id.map(|it| it.to_string()),
         thumbnail: thumbnail.as_ref().map(|it| attachment_out(&it.upload.file)),

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use roost_storage::messages::Mentioned;
 
-use super::{body_field, message_body};
+use super::{body_field, message_body, without_bot_mark};
 use crate::convert::user_ids;
 use crate::convert::{client_id, conversation_id};
 use crate::errors::{bad_request, error};
@@ -78,7 +78,7 @@ fn unconditional(edit: &Edit, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
                 attempt,
                 asked,
                 body,
-                data: edit.data.clone(),
+                data: edit.data.clone().map(without_bot_mark),
                 interrupts: edit.interrupted,
             });
             end.is_final = edit.is_final;

@@ -4,9 +4,12 @@ pub mod send;
 pub(crate) mod edit;
 pub(crate) mod history;
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use roost_protocol::{Body, ErrorBody, Message, Origin, build};
+use roost_api::incoming::BOT_KEY;
+use roost_protocol::{Body, CompactString, ErrorBody, Message, Origin, build};
 use roost_storage::Fault;
 use roost_storage::messages::{MessageDetails, Progress, Tone};
 use roost_storage::model::{ConversationId, UserId};
@@ -69,6 +72,14 @@ pub(crate) fn message_for_reader(
     let mut message = message_out(message);
     mark_own(&mut message, &own.unwrap_or_default());
     Ok(message)
+}
+
+/// A sender's `data`, without the mark that only a site's webhook gets.
+fn without_bot_mark(
+    mut data: BTreeMap<CompactString, CompactString>,
+) -> BTreeMap<CompactString, CompactString> {
+    data.remove(BOT_KEY);
+    data
 }
 
 /// Decodes a message body from its JSON fields: text or base64.

@@ -9,7 +9,7 @@ use roost_storage::messages::{Extras, PostRequest, Progress, Tone};
 use roost_storage::version;
 use serde_json::{Value, json};
 
-use super::{body_field, message_body};
+use super::{body_field, message_body, without_bot_mark};
 use crate::convert::{client_id, conversation_id, user_id, user_ids};
 use crate::errors::{bad_request, field};
 use crate::filter::question::Content;
@@ -46,7 +46,7 @@ pub fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
         reply_to: send.reply_to,
         mentions: field("mentions", user_ids(&send.mentions))?,
         mention_all: send.mention_all,
-        data: send.data.clone(),
+        data: without_bot_mark(send.data.clone()),
         tone: tone(send.system, send.notify, send.silent),
         files,
         thread: send.thread,

@@ -165,10 +165,15 @@ impl Service {
             Ok(match (&user, view.is_site()?) {
                 (None, false) => None,
                 (Some(_), false) => Some("only a site's webhook posts as a `user`"),
-                (Some(user), true) if !view.is_stranger(user)? && view.role_of(user, id)?.is_some() => None,
-                (_, true) => Some(
-                    "a site's webhook posts as one of the site's people who is a member; name that `user` with `--as`",
-                ),
+                (None, true) => {
+                    Some("a site's webhook posts as a member; name that `user` with `--as`")
+                }
+                (Some(user), true) if view.is_stranger(user)? => {
+                    Some("this user is not one of the site's people")
+                }
+                (Some(user), true) => {
+                    view.role_of(user, id)?.is_none().then_some("this user is not a member")
+                }
             })
         })?;
         problem.map_or(Ok(user), |problem| Err(bad_request(problem)))
@@ -233,7 +238,6 @@ impl Service {
         let mentions = text.mentions.iter().filter(|id| UserId::new(id).is_ok()).take(MAX_MENTIONS);
         let (person, name) = hook.person.unzip();
         let send = build!(SendMessage {
-            data: name.map(|name| (BOT_KEY.into(), name.into())).into_iter().collect(),
             target: Target::Conversation(hook.conversation.as_str().into()),
             client_id: unique_key(),
             mentions: mentions.map(Into::into).collect(),
@@ -246,7 +250,9 @@ impl Service {
             Some(user) => (user, messages::Target::Conversation(hook.conversation)),
             None => (hook.bot, messages::Target::Announcement(hook.conversation)),
         };
-        let FullAnswer { answer, extras } = self.check_send(caller, &user, send, &settings).await?;
+        let FullAnswer { answer, mut extras } =
+            self.check_send(caller, &user, send, &settings).await?;
+        extras.data.extend(name.map(|name| (BOT_KEY.into(), name.into())));
         let attempt = Attempt(rand::random());
         let payload = PostRequest::Message {
             target,

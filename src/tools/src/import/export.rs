@@ -162,6 +162,10 @@ impl Exporter<'_> {
         let mut saved = Vec::new();
         for file in files {
             match self.folder {
+                Some(_) if file.lacks_bytes => self.findings.count_and_print(
+                    "files left out, since they have not crossed a site's link",
+                    format_args!("left out: file {}", file.file.id),
+                ),
                 Some(folder) => {
                     if let Some(mut local) = LocalFile::save(&self.nodes.api, folder, file).await? {
                         local.owner = file.owner.clone().filter(|owner| owner != default_owner);
@@ -215,9 +219,7 @@ impl Exporter<'_> {
         let (mut numbers, mut newest_ms) = (Numbers::default(), 0);
         loop {
             let count = page.messages.len();
-            for message in
-                page.messages.iter_mut().filter(|it| self.choice.has_time(it.message.at_ms))
-            {
+            for message in page.messages.iter_mut().filter(|it| self.choice.has_time(it)) {
                 let it = &mut message.message;
                 // Keep times monotonic: imports sort by time, and the cluster's clock may have gone
                 // back.
@@ -252,7 +254,7 @@ impl Exporter<'_> {
             let page: PreservedPage =
                 self.nodes.page(&path, &[("after", after.as_deref())]).await?;
             for PreservedMessage { message: it, version, loss, lost_at_ms } in page.messages {
-                if !self.choice.has_time(it.message.at_ms) || !seen.insert((it.seq, version)) {
+                if !self.choice.has_time(&it) || !seen.insert((it.seq, version)) {
                     continue;
                 }
                 let files = self.save(&it.files, &it.message.sender).await?;
@@ -266,6 +268,7 @@ impl Exporter<'_> {
                     "version": version,
                     "loss": loss,
                     "lost_at_ms": lost_at_ms,
+                    "written_at_ms": it.written_at_ms,
                     "files": (!files.is_empty()).then_some(files),
                 });
                 self.line("preserved", [json!(it.message), own])?;
@@ -309,6 +312,7 @@ impl Exporter<'_> {
         let own = json!({
             "conversation": key,
             "id": numbers.add(it.seq),
+            "written_at_ms": it.written_at_ms,
             "reply_to": message.reply_to.and_then(|seq| numbers.of(seq)),
             "thread": message.thread.and_then(|seq| numbers.of(seq)),
             "files": (!files.is_empty()).then_some(files),

@@ -398,6 +398,8 @@ impl Context {
             reactions: f.partial("reactions", reactions).unwrap_or_default(),
             ..Default::default()
         };
+        // Only an export's readers need it.
+        f.optional("written_at_ms", time);
         if let Some(ends_ms) = message.expires_at_ms.filter(|_| message.at_ms > 0) {
             let fits = (1..=MAX_TTL_MS).contains(&ends_ms.saturating_sub(message.at_ms));
             f.check(fits, "expires_at_ms", "is not within ten years after `at_ms`");

@@ -3,12 +3,13 @@
 use super::{Writer, no_message};
 use crate::command::{Actor, Reach};
 use crate::conversations::{ConversationUpdate, Terms, update};
+use crate::files::query::FileLookup as _;
 use crate::files::{Holder, removal};
 use crate::governance::Governance;
 use crate::members::apply as members;
 use crate::model::{ConversationId, SiteId};
 use crate::reports::{self, MessageReport, Reported};
-use crate::sites::{Change, copies, require_users};
+use crate::sites::{Change, copies, registry, require_users};
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, metadata};
 use crate::users::ERASE_WORK;
@@ -82,7 +83,14 @@ impl Writer<'_> {
                     MessageReport::new(user.clone(), id.clone(), seq_of(tx, message)?, reason);
                 reports::report_message(tx, MessageReport { text, ..report })?
             }
-            Change::RemoveFile(file) => removal::remove(tx, actor, file)?,
+            // Here a file belongs to the first person whose message brought it, who may only have forwarded it.
+            Change::RemoveFile(file) => match tx.live_file(file)?.map(|it| it.owner) {
+                None => return Ok(()),
+                Some(Some(owner)) if registry::was_person(tx, self.site.0, &owner)? => {
+                    removal::remove(tx, &Actor::User(owner), file)?
+                }
+                Some(_) => removal::remove(tx, actor, file)?,
+            },
         };
         Ok(())
     }

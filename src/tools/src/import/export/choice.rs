@@ -6,7 +6,7 @@ use clap::Args;
 use futures_util::stream::{self, StreamExt as _};
 use roost_api::conversations::CONVERSATIONS_PATH;
 use roost_api::directory::{ConversationEntries, ConversationEntry};
-use roost_api::imports::{TAKEN_PART_PATH, TakenPart, export_key};
+use roost_api::imports::{ExportedMessage, TAKEN_PART_PATH, TakenPart, export_key};
 use roost_protocol::ConversationKind;
 use roost_storage::limits::MAX_ID_BYTES;
 use roost_storage::model::{ConversationId, UserId};
@@ -40,8 +40,10 @@ impl Choice {
         self.conversations.is_empty() && self.users.is_empty()
     }
 
-    pub(super) fn has_time(&self, at_ms: u64) -> bool {
-        (self.since.unwrap_or(0)..=self.until.unwrap_or(u64::MAX)).contains(&at_ms)
+    /// A message from another place counts both when it was written and when it arrived.
+    pub(super) fn has_time(&self, it: &ExportedMessage) -> bool {
+        let range = self.since.unwrap_or(0)..=self.until.unwrap_or(u64::MAX);
+        it.written_at_ms.iter().chain([&it.message.at_ms]).any(|ms| range.contains(ms))
     }
 
     /// Lists the conversations, sorted by exported ID, and estimates their total message count.
