@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import time
-from datetime import UTC, datetime
+from datetime import datetime, timezone
 from urllib.parse import urlparse
 
 import pytest
@@ -133,8 +133,8 @@ def test_a_held_export_has_the_time_of_writing_and_outlasts_missing_files(fleet:
     hub.run("hold", "place", "--user", "ann")
     fleet.join().cut()
     file = send_file(ship, "ann", group, os.urandom(8 * MIB))
-    written = ship.api.history(group, None)[-1]["at_ms"]
-    before_arrival = datetime.fromtimestamp(written // 1000 + 1, UTC).isoformat()
+    written = [*ship.api.history(group, None)][-1]["at_ms"]
+    before_arrival = datetime.fromtimestamp(written // 1000 + 1, timezone.utc).isoformat()
     time.sleep(2)
     fleet.mend()
     path = place_of(hub, "cleo", group, file)
@@ -265,9 +265,9 @@ def test_a_site_has_its_own_incoming_webhooks(fleet: Fleet) -> None:
     *_, message = hub.api.history(group, None)
     assert (message["sender"], message["data"]) == ("ann", {"roost.bot": "Bilge"})
     seq = say(ship, "bob", "forged", conversation=group, data={"roost.bot": "Bilge"})["seq"]
-    assert "data" not in ship.api.history(group, None)[-1]
+    assert "data" not in [*ship.api.history(group, None)][-1]
     ship.api.act("bob", "edit", conversation=group, seq=seq, client_id="e", data={"roost.bot": "B"})
-    assert "data" not in ship.api.history(group, None)[-1]
+    assert "data" not in [*ship.api.history(group, None)][-1]
     hub.run("site", "remove", "ship", "ann")
     until("Ann has gone home", lambda: own(ship)["people"] == ["bob"])
     assert ship.api.request_once("POST", path, b'{"text": "again"}')[0] == 404
