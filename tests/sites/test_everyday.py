@@ -145,7 +145,7 @@ def test_a_held_export_has_the_time_of_writing_and_outlasts_missing_files(fleet:
         done = hub.attempt("export", group, "--until", before_arrival, "--out", str(out))
         assert done.returncode == 0, done.stderr
         assert file in done.stderr
-        lines = map(json.loads, out.read_text().splitlines())
+        lines = (it for line in out.read_text().splitlines() for it in json.loads(line).values())
         return next(it for it in lines if it.get("body") == "a file")
 
     assert exported("waiting")["written_at_ms"] == written

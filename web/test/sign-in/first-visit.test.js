@@ -36,7 +36,7 @@ test('the socket opens before an invitation is accepted, and the list is asked f
   assert.deepEqual(operations, ['connect', 'conversations'])
 })
 
-nightly('the times of a first visit on a slow link', async (test) => {
+nightly('the times of a first and a second visit on a slow link', async (test) => {
   const trusting = await launchTrusting()
   test.after(() => trusting.close())
   for (const reading_ms of [0, 2_000]) {
@@ -49,6 +49,16 @@ nightly('the times of a first visit on a slow link', async (test) => {
     await page.goto(link, { waitUntil: 'commit' })
     const times = await page.evaluate(timeVisit, reading_ms)
     console.log(`with ${reading_ms} ms of reading: ${JSON.stringify(times)}`)
+    await until('the page is stored', () =>
+      page.evaluate(() => caches.match('/chat', { ignoreVary: true }).then(Boolean)),
+    )
+    const chat = new URL('/chat', link).href
+    await page.goto('about:blank')
+    await page.goto(chat, { waitUntil: 'commit' })
+    const listed_ms = await page.waitForFunction(
+      () => document.querySelector('roost-chat')?.client?.conversations.value.length && performance.now(),
+    )
+    console.log(`the second visit shows the list after ${Math.round(Number(await listed_ms.jsonValue()))} ms`)
     await page.close()
   }
 })
