@@ -50,16 +50,18 @@ fn the_promises_hold() {
 #[test]
 fn each_planted_bug_breaks_its_promise() {
     for (bug, broken) in [
-        (Bug::PositionWithoutWrite, "promise 3"),
-        (Bug::StateOverUnconfirmed, "promise 3"),
-        (Bug::UnfilteredEvent, "promise 7"),
-        (Bug::IdWithoutHash, "promise 4"),
+        (Bug::PositionWithoutWrite, &[3][..]),
+        (Bug::StateOverUnconfirmed, &[3]),
+        (Bug::UnfilteredEvent, &[7]),
+        // The hub takes a new message for a repeated one, or the places disagree on which it is.
+        (Bug::IdWithoutHash, &[3, 4]),
     ] {
         let mut run = Command::new(std::env::current_exe().unwrap());
         run.args(["the_promises_hold", "--nocapture"]).env(PLANTED, bug.name());
         let output =
             run.env("ROOST_TEST_SEED", "1").env("ROOST_TEST_BREADTH", "5").output().unwrap();
         let told = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && told.contains(broken), "{}: {told}", bug.name());
+        let is_found = broken.iter().any(|number| told.contains(&format!("promise {number}")));
+        assert!(!output.status.success() && is_found, "{}: {told}", bug.name());
     }
 }
