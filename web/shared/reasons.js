@@ -27,6 +27,7 @@ const { say } = words(
     uploads_off: 'Files cannot be uploaded here.',
     file_too_large: 'The file is too large.',
     over_quota: 'Your storage quota is used up.',
+    file_waiting: 'This file has not arrived here yet. Try again later.',
   },
   {
     no_provider: '本页面没有登录服务。请向管理员索取链接。',
@@ -49,6 +50,7 @@ const { say } = words(
     uploads_off: '这里不能上传文件。',
     file_too_large: '文件过大。',
     over_quota: '你的存储配额已用完。',
+    file_waiting: '此文件尚未到达这里。请稍后重试。',
   },
 )
 
