@@ -39,6 +39,8 @@ UNUSED = {
     "Changed": {"seq", "at_ms"},
     "Created": {"duplicate"},
     "Device": {"push"},
+    # For pages. A download fails with the reason `file_waiting`.
+    "FileUrls": {"waiting"},
     # `Stream` and `Live` send these, and are tested on real nodes.
     "edit": {"follows", "streaming"},
     "profiles": {"watch"},
