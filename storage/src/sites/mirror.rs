@@ -72,6 +72,11 @@ pub(super) fn holding(store: &impl Lookup, id: &ConversationId) -> Result<Option
     store.decoded("what a site has of a conversation", &keys::holding(id))
 }
 
+pub(super) fn held_conversations(tx: &Tx<'_>) -> Result<Vec<ConversationId>, Fault> {
+    let records = tx.metadata_after(keys::holdings(), &[], usize::MAX)?;
+    records.into_iter().map(|record| Ok(metadata::with_trailing_id(record)?.0)).collect()
+}
+
 fn put(tx: &mut Tx<'_>, id: &ConversationId, holding: Holding) -> Result<(), Fault> {
     metadata::put_value(tx, keys::holding(id), Some(&holding))
 }

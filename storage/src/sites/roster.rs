@@ -1,11 +1,11 @@
 //! Applies the hub's users at a site: its people and their access, profiles, relations and deletions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_LISTED, Roster, Subject, Want, keys, refusals, wants};
+use super::{Roster, Subject, Want, keys, mirror, refusals, wants};
 use crate::command::Rejection;
 use crate::files::{FileCopy, Holder, awaited};
 use crate::legal_holds::HoldSubject;
@@ -80,6 +80,7 @@ pub(super) fn replace(
     let mut needs_headers = before.holds != settings.holds;
     metadata::put_value(tx, keys::hub_settings(), Some(&settings))?;
     let (mut old, now_ms) = (BTreeMap::from_iter(people(tx)?), tx.now_ms());
+    let mut has_new_suspension = false;
     for person in new {
         let user = &person.user;
         // A restored hub may have a user whom it had deleted.
@@ -104,16 +105,19 @@ pub(super) fn replace(
         // Nothing came down for a suspended person.
         if !person.is_suspended && (known.is_none() || was_suspended || reads_more) {
             wants::person(tx, user)?;
-        } else if person.is_suspended && !was_suspended {
-            recheck_conversations(tx, user)?;
         }
+        has_new_suspension |= person.is_suspended && !was_suspended;
         let record = LocalPerson { signed_out_ms: person.signed_out_ms, binding: person.binding };
         metadata::put_value(tx, keys::local_person(user), Some(&record))?;
     }
     if needs_headers {
         wants::headers(tx)?;
     }
-    old.keys().try_for_each(|user| send_home(tx, user))
+    old.keys().try_for_each(|user| send_home(tx, user))?;
+    if has_new_suspension || !old.is_empty() {
+        recheck_conversations(tx)?;
+    }
+    Ok(())
 }
 
 fn send_home(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Refusal> {
@@ -122,21 +126,23 @@ fn send_home(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Refusal> {
         access::sign_out(tx, user, None, tx.now_ms())?;
     }
     sign_in::forget(tx, user)?;
-    relations(tx, user, None, Vec::new(), true)?;
-    Ok(recheck_conversations(tx, user)?)
+    Ok(relations(tx, user, None, Vec::new(), true)?)
 }
 
-/// The hub answers with a drop for those that none of the site's people may read any more.
-fn recheck_conversations(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
-    let mut after = None;
-    while let page @ [.., (last, _)] = &tx.memberships(user, after.as_ref(), MAX_LISTED)?[..] {
-        for (id, _) in page {
-            // No message is wanted, since the feed brings those.
-            wants::fill(tx, id, Some(0), None)?;
+/// Asks for the conversations without a reader here, and the hub answers with a drop for those that have none there either.
+///
+/// The departed person's memberships would not find all, since the site may hold a conversation before it has that member.
+fn recheck_conversations(tx: &mut Tx<'_>) -> Result<(), Fault> {
+    let mut unread = BTreeSet::from_iter(mirror::held_conversations(tx)?);
+    for (user, _) in people(tx)? {
+        if tx.access(&user)?.suspended_at_ms.is_none() {
+            for (id, _) in tx.memberships(&user, None, usize::MAX)? {
+                unread.remove(&id);
+            }
         }
-        after = Some(last.clone());
     }
-    Ok(())
+    // No message is wanted, since the feed brings those.
+    unread.iter().try_for_each(|id| wants::fill(tx, id, Some(0), None))
 }
 
 pub(super) fn account(
@@ -151,6 +157,7 @@ pub(super) fn account(
     }
     if is_person(tx, user)? {
         send_home(tx, user)?;
+        recheck_conversations(tx)?;
     }
     // A deletion finds relations by the deleted user's side, which a site has only for its people.
     for (person, _) in people(tx)? {

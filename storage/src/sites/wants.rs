@@ -115,8 +115,8 @@ pub(super) fn is_undecided(store: &impl Lookup, subject: Subject) -> Result<bool
 
 /// Wants the header of each conversation again.
 pub(super) fn headers(tx: &mut Tx<'_>) -> Result<(), Fault> {
-    for record in tx.metadata_after(keys::holdings(), &[], usize::MAX)? {
-        let want = Want::State(Subject::Header(metadata::with_trailing_id(record)?.0), 0);
+    for id in mirror::held_conversations(tx)? {
+        let want = Want::State(Subject::Header(id), 0);
         if tx.metadata_at(&want.key())?.is_none() {
             put(tx, &want)?;
         }
@@ -171,8 +171,7 @@ pub(super) fn everything(tx: &mut Tx<'_>, are_reused: bool) -> Result<(), Fault>
     for (user, _) in roster::people(tx)? {
         person(tx, &user)?;
     }
-    for record in tx.metadata_after(keys::holdings(), &[], usize::MAX)? {
-        let (id, _) = metadata::with_trailing_id(record)?;
+    for id in mirror::held_conversations(tx)? {
         fill(tx, &id, None, Some(u64::MAX))?;
         if are_reused {
             mirror::forget_sequences(tx, &id)?;

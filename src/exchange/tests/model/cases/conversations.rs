@@ -216,3 +216,24 @@ fn a_site_that_has_more_events_than_the_hub_remembers_gets_them_all() {
     world.converge();
     assert_eq!(world.texts(SHIP, &id).len(), 4_200);
 }
+
+#[test]
+fn a_site_drops_a_conversation_whose_only_reader_goes_home_before_her_membership_has_arrived() {
+    for (before_return, before_home) in (0..4).flat_map(|one| (0..4).map(move |other| (one, other)))
+    {
+        let mut world = World::new(0);
+        let id = world.group(HUB, "fay", &["gus"]);
+        world.say(HUB, "fay", &id, "one");
+        world.converge();
+        world.add(&id, vec![user("ann")]);
+        (0..before_return).for_each(|_| world.exchange(0, false));
+        world.leave("ann", &id);
+        world.say(HUB, "fay", &id, "two");
+        world.add(&id, vec![user("ann")]);
+        (0..before_home).for_each(|_| world.exchange(0, false));
+        world.change_site(0, SiteChange::Remove(vec![user("ann")])).unwrap();
+        world.converge();
+        assert_eq!(world.node(SHIP).view(|view| view.holding(&id)), None);
+        assert!(world.texts(SHIP, &id).is_empty());
+    }
+}
