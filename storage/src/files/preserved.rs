@@ -5,10 +5,9 @@
 
 use super::model::{Attachment, FileId, FileRecord, Keeping};
 use super::query::FileLookup as _;
-use super::{MAX_CHECKED_CONVERSATIONS, holders, keys, protection, uploads};
+use super::{holders, keys, protection, uploads};
 use crate::catalogue::Kind;
 use crate::command::Rejection;
-use crate::store::lookup::Lookup as _;
 use crate::store::metadata::put_value;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, legal_holds};
@@ -77,19 +76,9 @@ pub(super) fn check_removal(tx: &Tx<'_>, record: &FileRecord) -> Result<(), Refu
     if !matches!(record.keeping, Keeping::Held(_)) || legal_holds::all(tx)?.is_empty() {
         return Ok(());
     }
-    let mut after = Vec::new();
-    for _ in 0..=MAX_CHECKED_CONVERSATIONS {
-        let Some((key, _)) = tx.metadata_after(keys::holders_of(id), &after, 1)?.pop() else {
-            // The index may lack the holders of older files.
-            let is_indexed = protection::migration(tx)?.is_none()
-                && (record.upload.file.size == 0 || tx.details(id)?.completed > 0);
-            return if is_indexed { Ok(()) } else { Err(refusal().into()) };
-        };
-        let conversation = keys::holding_conversation(&key)?;
-        if legal_holds::covers(tx, &conversation)? {
-            break;
-        }
-        after = keys::holder(id, &conversation, u64::MAX);
-    }
-    Err(refusal().into())
+    let may_be_covered = protection::is_shown_in(tx, id, |it| legal_holds::covers(tx, it))? != Some(false)
+        // The index may lack the holders of older files.
+        || protection::migration(tx)?.is_some()
+        || record.upload.file.size > 0 && tx.details(id)?.completed == 0;
+    if may_be_covered { Err(refusal().into()) } else { Ok(()) }
 }

@@ -81,6 +81,26 @@ pub(crate) fn holders(tx: &Tx<'_>, id: FileId, after: &[u8]) -> Result<Vec<Holde
         .collect()
 }
 
+/// Whether one of the conversations that show a file passes a test. `None` if they are too many to check.
+pub(crate) fn is_shown_in(
+    tx: &Tx<'_>,
+    id: FileId,
+    test: impl Fn(&ConversationId) -> Result<bool, Fault>,
+) -> Result<Option<bool>, Fault> {
+    let mut after = Vec::new();
+    for _ in 0..=MAX_CHECKED_CONVERSATIONS {
+        let Some((key, _)) = tx.metadata_after(keys::holders_of(id), &after, 1)?.pop() else {
+            return Ok(Some(false));
+        };
+        let conversation = keys::holding_conversation(&key)?;
+        if test(&conversation)? {
+            return Ok(Some(true));
+        }
+        after = keys::holder(id, &conversation, u64::MAX);
+    }
+    Ok(None)
+}
+
 /// Refuses the removal of a file by its uploader, if it would change a conversation that is to be kept.
 pub(super) fn check_removal(
     tx: &Tx<'_>,
@@ -99,18 +119,13 @@ pub(super) fn check_removal(
     if file.size > 0 && tx.details(file.id)?.completed == 0 {
         return forbidden("only the backend removes a file this old: recall its message instead");
     }
-    let (prefix, mut after) = (keys::holders_of(file.id), Vec::new());
-    for _ in 0..=MAX_CHECKED_CONVERSATIONS {
-        let Some((key, _)) = tx.metadata_after(prefix.clone(), &after, 1)?.pop() else {
-            return Ok(());
-        };
-        let conversation = keys::holding_conversation(&key)?;
-        if forbids_recall(tx, (user, &conversation, &tx.controls(&conversation)?))? {
-            return forbidden("this file is in a conversation where its uploader cannot recall it");
+    match is_shown_in(tx, file.id, |id| forbids_recall(tx, (user, id, &tx.controls(id)?)))? {
+        Some(false) => Ok(()),
+        Some(true) => {
+            forbidden("this file is in a conversation where its uploader cannot recall it")
         }
-        after = keys::holder(file.id, &conversation, u64::MAX);
+        None => forbidden("only the backend removes a file that is in so many conversations"),
     }
-    forbidden("only the backend removes a file that is in so many conversations")
 }
 
 /// While older holders are being indexed, the last key that was.

@@ -5,7 +5,7 @@
 
 use super::{Lost, MessageId, copies, link, mirror, outbox, roster};
 use crate::Fault;
-use crate::files::{FileId, Holder, preserved, protection};
+use crate::files::{FileId, preserved, protection};
 use crate::legal_holds::{self, Loss};
 use crate::messages::Message;
 use crate::model::{ConversationId, SiteId};
@@ -29,14 +29,9 @@ pub(super) fn covers(store: &impl Lookup, id: &ConversationId) -> Result<bool, F
 
 /// Refuses to remove a file that the hub would keep, and may not have yet.
 pub(super) fn check_removal(tx: &Tx<'_>, file: FileId) -> Result<(), Refusal> {
-    for holder in protection::holders(tx, file, &[])? {
-        if let Holder::Message(id, _) = holder
-            && covers(tx, &id)?
-        {
-            return Err(preserved::refusal().into());
-        }
-    }
-    Ok(())
+    let may_be_covered = !roster::hub_settings(tx)?.holds.is_empty()
+        && protection::is_shown_in(tx, file, |id| covers(tx, id))? != Some(false);
+    if may_be_covered { Err(preserved::refusal().into()) } else { Ok(()) }
 }
 
 /// Call before these versions of messages are lost.
