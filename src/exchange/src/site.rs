@@ -28,6 +28,8 @@ pub enum Step {
 pub struct Outgoing {
     pub call: Call,
     pub link: Link,
+    /// The file that the call downloads.
+    pub due: Option<Due>,
 }
 
 /// What the last call has shown. Forgetting it costs one more call.
@@ -124,23 +126,29 @@ pub fn step(
         upload: None,
         download: None,
     };
-    Ok(Some(Step::Call(Box::new(Outgoing { call, link }))))
+    Ok(Some(Step::Call(Box::new(Outgoing { call, link, due: None }))))
 }
 
-/// What asks for the next bytes of a file; `None` if its message is gone.
-pub fn download(
-    view: &View<'_>,
-    (link, due): (&Link, Due),
-    max_bytes: u32,
-) -> Result<Option<Download>, Fault> {
-    let shown_by = match due.holder {
-        Holder::Message(id, seq) => {
-            view.message_id((&id, &link.name), seq)?.map(|message| ShownBy::Message(id, message))
-        }
-        Holder::Conversation(id) => Some(ShownBy::Conversation(id)),
-        Holder::Profile(user) => Some(ShownBy::Profile(user)),
-    };
-    Ok(shown_by.map(|shown_by| Download { at: (due.id, due.received), max_bytes, shown_by }))
+impl Outgoing {
+    /// Has the call ask for the next bytes of a file. Returns `false` if its message is gone.
+    pub fn download(&mut self, view: &View<'_>, due: &Due, max_bytes: u32) -> Result<bool, Fault> {
+        let shown_by = match due.holder.clone() {
+            Holder::Message(id, seq) => match view.message_id((&id, &self.link.name), seq)? {
+                Some(message) => ShownBy::Message(id, message),
+                None => return Ok(false),
+            },
+            Holder::Conversation(id) => ShownBy::Conversation(id),
+            Holder::Profile(user) => ShownBy::Profile(user),
+        };
+        self.call.download = Some(Download { at: (due.id, due.received), max_bytes, shown_by });
+        self.due = Some(due.clone());
+        Ok(true)
+    }
+}
+
+/// The command for a file that cannot come down for its holder. A download can ask for it again.
+pub fn pass_over(Due { id, holder, .. }: Due) -> Command {
+    Command::FromHub { step: 0, item: Box::new(Item::PassOver(id, holder)) }
 }
 
 /// The commands for an answer, and what is known once they are committed. An answer that another has overtaken has none.

@@ -11,10 +11,9 @@ use roost_exchange::site::{self, Outgoing, Uploads};
 use roost_exchange::{Chunk, Download, FileOffset, Mode, hub};
 use roost_outbound::Backoff;
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::command::Command;
 use roost_storage::files::{FileId, FileRecord, Keeping};
 use roost_storage::model::SiteId;
-use roost_storage::sites::{Item, MAX_LISTED, SiteChange};
+use roost_storage::sites::{MAX_LISTED, SiteChange};
 use tokio::time::Instant;
 
 use crate::hub::Policy;
@@ -164,9 +163,10 @@ impl Sites {
     /// At a site: gives a call that would only wait the next chunks.
     pub(crate) async fn add_transfers(
         &self,
-        Outgoing { call, link }: &mut Outgoing,
+        outgoing: &mut Outgoing,
         transfers: &mut Transfers,
     ) -> Result<(), ErrorBody> {
+        let call = &mut outgoing.call;
         if call.mode != Mode::Wait {
             return Ok(());
         }
@@ -185,31 +185,21 @@ impl Sites {
                 None => Chunk::Never,
             });
         }
-        if let Some(due) = due {
-            let id = due.id;
-            call.download =
-                self.core.reads.read_inline(|view| site::download(view, (link, due), max_bytes))?;
-            if call.download.is_none() {
-                self.forgo(id).await?;
-            }
+        if upload.is_some() || due.is_some() {
             call.mode = Mode::Exchange;
         }
-        if call.upload.is_some() {
-            call.mode = Mode::Exchange;
+        if let Some(due) = due
+            && !self.core.reads.read_inline(|view| outgoing.download(view, &due, max_bytes))?
+        {
+            self.commit_all(vec![site::pass_over(due)]).await?;
         }
         Ok(())
-    }
-
-    /// A download can ask for the file again.
-    async fn forgo(&self, id: FileId) -> Result<(), ErrorBody> {
-        self.commit_all(vec![Command::FromHub { step: 0, item: Box::new(Item::Fetch(id, None)) }])
-            .await
     }
 
     /// At a site: takes what an answer says about files. A failure delays only that file.
     pub(crate) async fn finish_transfers(
         &self,
-        (Outgoing { call, .. }, time): (&Outgoing, Duration),
+        (Outgoing { call, due, .. }, time): (&Outgoing, Duration),
         (awaited, download): (Option<FileOffset>, Option<Chunk>),
         transfers: &mut Transfers,
     ) {
@@ -220,20 +210,18 @@ impl Sites {
         if let bytes @ 1.. = len(call.upload.as_ref()) + len(download.as_ref()) {
             transfers.adapt(bytes, time);
         }
-        let Some((Download { at, .. }, chunk)) = call.download.as_ref().zip(download) else {
-            return;
-        };
+        let Some((due, chunk)) = due.as_ref().zip(download) else { return };
         let result = match chunk {
             Chunk::Bytes(bytes) if !bytes.is_empty() => {
-                self.write(&SiteId::hub(), *at, &bytes).await
+                self.write(&SiteId::hub(), (due.id, due.received), &bytes).await
             }
-            Chunk::Never => self.forgo(at.0).await,
-            Chunk::Bytes(_) | Chunk::Later => return transfers.record(at.0, false),
+            Chunk::Never => self.commit_all(vec![site::pass_over(due.clone())]).await,
+            Chunk::Bytes(_) | Chunk::Later => return transfers.record(due.id, false),
         };
         if let Err(why) = &result {
             tracing::warn!("a file from the hub waits: {}", why.message);
         }
-        transfers.record(at.0, result.is_ok());
+        transfers.record(due.id, result.is_ok());
     }
 
     /// At a site: whether a call that waits should end, so that a file or a read position can cross the link.

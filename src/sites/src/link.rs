@@ -150,7 +150,7 @@ impl Sites {
     /// `None` if the site has ended the wait.
     async fn call(
         &self,
-        Outgoing { call, link }: &Outgoing,
+        Outgoing { call, link, .. }: &Outgoing,
         state: &mut State,
     ) -> Option<Result<Result<Answer, Trouble>, Failure>> {
         let extra_time = match call.mode {

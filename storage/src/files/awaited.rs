@@ -15,10 +15,11 @@ use super::{
 use crate::Fault;
 use crate::catalogue::Kind;
 use crate::command::{Actor, Rejection};
+use crate::messages::revise::visible_message;
 use crate::model::{ConversationId, SiteId, UserId};
 use crate::store::View;
 use crate::store::apply::check_size;
-use crate::store::keys::{key_for, with_number};
+use crate::store::keys::{key_for, last_number, with_number};
 use crate::store::lookup::Lookup;
 use crate::store::metadata::{self, put_value};
 use crate::store::tx::{Refusal, Tx};
@@ -181,8 +182,6 @@ pub(crate) fn attach(
     for copy in copies {
         attached.extend(expect(tx, copy, source)?);
     }
-    let holder = Holder::Message(id.clone(), seq);
-    attached.iter().try_for_each(|file| fetch(tx, file, &holder))?;
     let files = if attached.is_empty() { Files::None } else { Files::Attached(attached) };
     holders::hold_all(tx, id, seq, &files)?;
     Ok(files)
@@ -218,18 +217,39 @@ pub(crate) fn fetch(tx: &mut Tx<'_>, file: &Attachment, holder: &Holder) -> Resu
     Ok(())
 }
 
-/// Makes an awaited file due. `None` says that the hub does not supply it for its holder, so the next one is tried.
-pub(crate) fn set_due(tx: &mut Tx<'_>, id: FileId, holder: Option<&Holder>) -> Result<(), Fault> {
-    let Some(record) = tx.any_file(id)? else { return Ok(()) };
-    let Some(Awaited { from, .. }) = awaited(tx, &record)? else { return Ok(()) };
-    let key = due_key(&from, &record.upload.file);
-    let holder = match (holder, tx.file_metadata::<Holder>(&key)?) {
-        (None, Some(failed)) => {
-            protection::holders(tx, id, &protection::key(id, &failed))?.into_iter().next()
+/// Like [`fetch`], for all files of a conversation's messages.
+pub(crate) fn fetch_all(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
+    let Some(head) = tx.head(id)? else { return Ok(()) };
+    for (key, _) in tx.metadata_after(keys::messages_in(id), &[], usize::MAX)? {
+        let seq = last_number(&key)?;
+        if let Some(message) = visible_message(tx, id, &head, seq)? {
+            let holder = Holder::Message(id.clone(), seq);
+            message.files().iter().try_for_each(|file| fetch(tx, file, &holder))?;
         }
-        (holder, _) => holder.cloned(),
-    };
-    put_value(tx, key, holder.as_ref())
+    }
+    Ok(())
+}
+
+/// An awaited file's key in the list of those that are due.
+fn due_key_of(tx: &Tx<'_>, id: FileId) -> Result<Option<Vec<u8>>, Fault> {
+    let Some(record) = tx.any_file(id)? else { return Ok(None) };
+    Ok(awaited(tx, &record)?.map(|it| due_key(&it.from, &record.upload.file)))
+}
+
+/// Makes an awaited file due, whatever its size.
+pub(crate) fn request(tx: &mut Tx<'_>, id: FileId, holder: &Holder) -> Result<(), Fault> {
+    due_key_of(tx, id)?.map_or(Ok(()), |key| put_value(tx, key, Some(holder)))
+}
+
+/// Goes on to a file's next holder, since the hub does not supply it for this one.
+pub(crate) fn pass_over(tx: &mut Tx<'_>, id: FileId, failed: &Holder) -> Result<(), Fault> {
+    let Some(key) = due_key_of(tx, id)? else { return Ok(()) };
+    // An earlier holder may have taken its place during the call.
+    if tx.file_metadata::<Holder>(&key)?.as_ref() != Some(failed) {
+        return Ok(());
+    }
+    let next = protection::holders(tx, id, &protection::key(id, failed))?.into_iter().next();
+    put_value(tx, key, next.as_ref())
 }
 
 /// Removes a file whose bytes will never come from this place. Under a legal hold its record stays.

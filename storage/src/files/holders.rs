@@ -9,7 +9,7 @@ use super::limits::{DELIVERED_FILE_MS, FILES_PER_STEP, MAX_FILES_PER_MESSAGE};
 use super::model::{Attachment, Delivered, FileId, FileRecord, FileRef, Files, Keeping};
 use super::query::FileLookup as _;
 use super::uploads::{no_file, put_record};
-use super::{bucket, gc_index, keys, protection, removal, uploads};
+use super::{Holder, awaited, bucket, gc_index, keys, protection, removal, uploads};
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
 use crate::governance::{GovernanceLookup as _, Permission};
@@ -20,6 +20,7 @@ use crate::messages::Message;
 use crate::model::{ConversationId, UserId};
 use crate::retention::Retention;
 use crate::retention::eviction_plan::Evictions as _;
+use crate::sites::Place;
 use crate::store::apply::check_size;
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata;
@@ -47,7 +48,7 @@ pub(super) fn require_attachable(
     if !is_allowed {
         return Err(no_file().into());
     }
-    if !record.is_complete() && !super::awaited::is_awaited(tx, &record)? {
+    if !record.is_complete() && !awaited::is_awaited(tx, &record)? {
         return Err(Rejection::BadRequest(format!("the upload of file {id} is incomplete")).into());
     }
     Ok(record.upload.file)
@@ -151,7 +152,7 @@ pub(crate) fn look_up_attachments(
     }
 }
 
-/// Increments the reference counts of a new message's files.
+/// Increments the reference counts of a new message's files, and has the bytes of awaited ones follow.
 pub(crate) fn hold_all(
     tx: &mut Tx<'_>,
     id: &ConversationId,
@@ -164,11 +165,10 @@ pub(crate) fn hold_all(
     }
     files.attached().iter().try_for_each(|file| {
         hold(tx, file.id)?;
-        if super::awaited::mark_attached(tx, file.id)? {
-            Ok(())
-        } else {
-            bucket::apply::sent(tx, file.id)
+        if tx.ledger.place.as_ref().is_some_and(|place| *place != Place::Alone) {
+            awaited::fetch(tx, file, &Holder::Message(id.clone(), seq))?;
         }
+        if awaited::mark_attached(tx, file.id)? { Ok(()) } else { bucket::apply::sent(tx, file.id) }
     })
 }
 

@@ -371,8 +371,10 @@ pub enum Item {
     },
     /// From the site itself again: removes the next members of a dropped conversation whose files may still have to go up.
     Dismiss(ConversationId),
-    /// Has a file come down that this holder shows, or with `None` gives up that holder. It fits any step of the link.
-    Fetch(FileId, Option<Holder>),
+    /// Has a file come down that this holder shows. Like the next, it fits any step of the link.
+    Fetch(FileId, Holder),
+    /// The hub does not supply a file for this holder.
+    PassOver(FileId, Holder),
 }
 
 impl Item {

@@ -127,16 +127,16 @@ pub(crate) fn join(tx: &mut Tx<'_>, new: Link) -> Result<Reply, Refusal> {
 /// Applies the link's next item. It checks no permission.
 pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Refusal> {
     let mut link = load(tx)?;
-    // A download asks for this at any node, and must not outdate the answer that is on its way.
-    if let Item::Fetch(file, holder) = item {
-        awaited::set_due(tx, file, holder.as_ref())?;
-        return Ok(Reply::Done);
-    }
-    if link.step != step {
-        return Err(Rejection::Changed.into());
-    }
     let place = link.name.clone();
     match item {
+        // A download asks at any node, and must not outdate the answer that is on its way.
+        Item::Fetch(file, holder) => {
+            return Ok(awaited::request(tx, file, &holder).map(|()| Reply::Done)?);
+        }
+        Item::PassOver(file, holder) => {
+            return Ok(awaited::pass_over(tx, file, &holder).map(|()| Reply::Done)?);
+        }
+        _ if link.step != step => return Err(Rejection::Changed.into()),
         Item::Message(id, copy, arrival) => mirror::message(tx, (&id, &place), copy, arrival)?,
         Item::Reactions { conversation, id, users, is_complete } => {
             mirror::reactions(tx, (&conversation, &place), &id, users, is_complete)?;
@@ -149,7 +149,11 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
         Item::Header(id, header) => mirror::describe(tx, (&id, &place), *header)?,
         Item::Skip(id, to) => link.skipped += mirror::skip(tx, &id, to)?,
         Item::Withheld(id, range) => mirror::withhold(tx, &id, range)?,
-        Item::Offer(id, to) => wants::fill(tx, &id, to, Some(u64::MAX))?,
+        Item::Offer(id, to) => {
+            wants::fill(tx, &id, to, Some(u64::MAX))?;
+            // The hub supplies no file while none of the site's people may read its message.
+            awaited::fetch_all(tx, &id)?;
+        }
         Item::Drop { conversation, is_deleted } => {
             mirror::begin_drop(tx, &conversation)?;
             if is_deleted {
@@ -166,7 +170,6 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
         Item::Listed { after, conversations, is_last } => {
             listed::replace(tx, after.as_ref(), conversations, is_last)?;
         }
-        Item::Fetch(..) => {}
         Item::User { user, profile, kind, picture_file } => {
             roster::user(tx, &user, (profile, picture_file.as_deref()), kind)?;
         }

@@ -1,7 +1,7 @@
 //! Uploads and transfers of files, as the nodes make them. A store has only their parts' checksums, so no bytes are needed.
 
 use rand::RngExt as _;
-use roost_exchange::site::{self, Uploads};
+use roost_exchange::site::{self, Outgoing, Uploads};
 use roost_exchange::{Answer, Call, Chunk, Download, FileOffset, Mode, ShownBy, hub};
 use roost_storage::command::Command;
 use roost_storage::files::{
@@ -30,10 +30,6 @@ fn add_part(node: &mut Node, (id, offset): FileOffset) {
 pub(crate) fn is_complete(node: &Node, id: FileId) -> bool {
     node.view(|view| view.file(id))
         .is_some_and(|it| it.is_complete() && it.keeping != Keeping::Over)
-}
-
-fn fetch(node: &mut Node, id: FileId, holder: Option<Holder>) {
-    node.must(Command::FromHub { step: 0, item: Box::new(Item::Fetch(id, holder)) });
 }
 
 impl World {
@@ -70,7 +66,8 @@ impl World {
 
     /// What a download does at a site that lacks the bytes.
     pub(crate) fn request(&mut self, site: usize, id: FileId, holder: Holder) {
-        fetch(&mut self.sites[site].node, id, Some(holder));
+        let item = Box::new(Item::Fetch(id, holder));
+        self.sites[site].node.must(Command::FromHub { step: 0, item });
     }
 
     /// The first due file that does not wait for another site.
@@ -81,19 +78,20 @@ impl World {
         due.into_iter().find(|due| !waits(due))
     }
 
-    pub(crate) fn add_transfers(&mut self, site: usize, call: &mut Call) {
+    pub(crate) fn add_transfers(&mut self, site: usize, outgoing: &mut Outgoing) {
+        let call = &mut outgoing.call;
         if call.mode != Mode::Wait {
             return;
         }
-        let (link, due) = (self.link(site), self.next_download(site));
+        let due = self.next_download(site);
         let node = &mut self.sites[site].node;
         let chunk =
             |(id, _)| if is_complete(node, id) { Chunk::Bytes("".into()) } else { Chunk::Never };
         call.upload = call.awaited.map(chunk);
-        let Some(due @ Due { id, .. }) = due else { return };
-        call.download = node.view(|view| site::download(view, (&link, due), 1));
-        if call.download.is_none() {
-            fetch(node, id, None);
+        if let Some(due) = due
+            && !node.view(|view| outgoing.download(view, &due, 1))
+        {
+            node.must(site::pass_over(due));
         }
     }
 
@@ -102,7 +100,8 @@ impl World {
         let from =
             self.hub.view(|view| view.file(id)?.map_or(Ok(None), |it| view.awaited_from(&it)));
         if *chunk == Chunk::Never {
-            // Only a restore, a removal at the site, or a forward of bytes that it never had excuses that.
+            // Only a restore, a removal at the site, a forward of bytes that it never had, or the end of the site's own
+            // message excuses that. Others' forwards do not keep a file whose author has taken it back before anybody saw it.
             let is_excused = self.was_site_restored
                 || self.was_hub_restored
                 || from.is_none()
@@ -111,7 +110,7 @@ impl World {
                     .view(|view| view.file(id))
                     .is_some_and(|it| !it.is_complete())
                 || self.has_refused_removal(site)
-                || !self.is_shown_at_hub(id);
+                || !self.is_shown_at_hub(site, id);
             assert!(is_excused, "promise 3: the site has lost {id} before it went up");
             self.change_site(site, SiteChange::Lacks(id)).unwrap();
         } else if from.is_some_and(|(place, _)| place == self.sites[site].name) {
@@ -119,9 +118,11 @@ impl World {
         }
     }
 
-    fn is_shown_at_hub(&self, file: FileId) -> bool {
-        let mut messages =
-            self.conversations.iter().flat_map(|id| crate::checks::stored(&self.hub, id));
+    /// Whether the hub shows a file in one of the site's messages.
+    fn is_shown_at_hub(&self, site: usize, file: FileId) -> bool {
+        let mut messages = (self.conversations.iter())
+            .flat_map(|id| crate::checks::stored(&self.hub, id))
+            .filter(|it| it.origin().is_some_and(|it| it.id.place == self.sites[site].name));
         let is_live =
             self.hub.view(|view| view.file(file)).is_some_and(|it| it.keeping != Keeping::Over);
         is_live
@@ -142,12 +143,12 @@ impl World {
         found.map_or_else(|chunk| chunk, |_| Chunk::Bytes("".into()))
     }
 
-    pub(crate) fn finish_transfers(&mut self, site: usize, call: &Call, answer: &Answer) {
+    pub(crate) fn finish_transfers(&mut self, site: usize, sent: &Outgoing, answer: &Answer) {
         let site = &mut self.sites[site];
         site.uploads = Uploads::Awaited(answer.awaited);
-        match call.download.as_ref().zip(answer.download.as_ref()) {
-            Some((download, Chunk::Bytes(_))) => add_part(&mut site.node, download.at),
-            Some((download, Chunk::Never)) => fetch(&mut site.node, download.at.0, None),
+        match sent.due.clone().zip(answer.download.as_ref()) {
+            Some((due, Chunk::Bytes(_))) => add_part(&mut site.node, (due.id, due.received)),
+            Some((due, Chunk::Never)) => drop(site.node.must(site::pass_over(due))),
             _ => {}
         }
     }

@@ -289,7 +289,8 @@ fn items(vectors: &mut Vectors) {
         Quiet(group(), bob(), true),
         Listed { after: Some(group()), conversations: vec![(group(), *header(), 300)], is_last: true },
         Dismiss(group()),
-        Fetch(FILE, Some(Holder::Profile(bob()))),
+        Fetch(FILE, Holder::Profile(bob())),
+        PassOver(FILE, Holder::Profile(bob())),
     }
 }
 

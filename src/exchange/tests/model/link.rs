@@ -40,7 +40,7 @@ impl World {
             }
             Step::Call(outgoing) => *outgoing,
         };
-        self.add_transfers(site, &mut outgoing.call);
+        self.add_transfers(site, &mut outgoing);
         let call = wire::decode(&wire::encode(&outgoing.call), wire::MAX_CALL_BYTES).unwrap();
         let answer = self.serve(site, &outgoing, call, has_faults);
         let mut arriving =
@@ -56,7 +56,7 @@ impl World {
         if let Ok(answer) = &answer
             && self.link(site).step == outgoing.link.step
         {
-            self.finish_transfers(site, &outgoing.call, answer);
+            self.finish_transfers(site, &outgoing, answer);
         }
         let node = &self.sites[site].node;
         let (commands, known) =

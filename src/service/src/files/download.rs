@@ -17,7 +17,6 @@ use roost_storage::model::UserId;
 use crate::errors::error;
 use roost_protocol::{ErrorCode, Reason};
 use roost_storage::command::Command;
-use roost_storage::model::SiteId;
 use roost_storage::sites::Item;
 use roost_storage::store::View;
 use serde::{Deserialize, Serialize};
@@ -265,7 +264,7 @@ impl Service {
         });
         let (upload, parts, is_moved, awaited) = found.await?.ok_or_else(no_file)?;
         if let Some((from, is_due)) = awaited {
-            if !is_due && from == SiteId::hub() && holder.is_some() {
+            if let Some(holder) = holder.filter(|_| !is_due) {
                 let item = Box::new(Item::Fetch(upload.file.id, holder));
                 self.commit(Command::FromHub { step: 0, item }).await?;
             }

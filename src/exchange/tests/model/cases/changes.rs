@@ -4,9 +4,9 @@ use roost_storage::command::{Actor, Command, Outcome, Rejection};
 use roost_storage::conversations::{ConversationUpdate, Terms};
 use roost_storage::files::{FileCopy, FileRef, Files, Holder, MAX_UNASKED_BYTES};
 use roost_storage::members::MuteOrBan;
-use roost_storage::messages::{Extras, Target};
+use roost_storage::messages::{Extras, Revision, Target};
 use roost_storage::model::ConversationId;
-use roost_storage::sites::{self, Action, Content, RefusedAction, Relayed, Request};
+use roost_storage::sites::{self, Action, Content, RefusedAction, Relayed, Request, SiteChange};
 
 use super::{HUB, MINE, Place, SHIP, crew, sent, texts};
 use crate::changes::describe;
@@ -33,6 +33,12 @@ impl World {
         });
     }
 
+    fn post_file(&mut self, place: Place, by: &str, id: &ConversationId, file: FileRef) -> u64 {
+        let extras = Extras { files: Files::Asked(vec![file]), ..Extras::default() };
+        let target = Target::Conversation(id.clone());
+        sent(self.post(place, &user(by), target, "".into(), extras, None)).1
+    }
+
     fn attach(
         &mut self,
         place: Place,
@@ -41,19 +47,7 @@ impl World {
         size: u64,
     ) -> (FileCopy, u64) {
         let file = self.upload(place, &user(by), size).unwrap();
-        let extras = Extras {
-            files: Files::Asked(vec![FileRef { id: file, from: None }]),
-            ..Extras::default()
-        };
-        let seq = sent(self.post(
-            place,
-            &user(by),
-            Target::Conversation(id.clone()),
-            "".into(),
-            extras,
-            None,
-        ))
-        .1;
+        let seq = self.post_file(place, by, id, FileRef { id: file, from: None });
         let file = self.node(place).view(|view| view.file(file)).unwrap().upload.file;
         (FileCopy { file, thumbnail: None }, seq)
     }
@@ -151,6 +145,56 @@ fn a_large_file_reaches_another_site_only_on_request() {
     world.request(1, file.id, Holder::Message(id, seq));
     world.converge();
     assert!(is_complete(world.node(MINE), file.id));
+}
+
+#[test]
+fn a_small_file_comes_down_for_a_sites_forward_once_its_first_message_is_recalled() {
+    let (mut world, first) = crew();
+    let second = world.group(HUB, "fay", &["ann"]);
+    world.converge();
+    let (FileCopy { file, .. }, seq) = world.attach(HUB, "fay", &second, 9);
+    while world.read(SHIP, None, &second).is_empty() {
+        world.exchange(0, false);
+    }
+    let from = Some(Holder::Message(second.clone(), seq));
+    world.post_file(SHIP, "ann", &first, FileRef { id: file.id, from });
+    world.exchange(0, false);
+    assert!(!is_complete(world.node(SHIP), file.id));
+    world.revise(HUB, &user("fay"), (&second, seq), Revision::Recall).unwrap();
+    world.converge();
+    assert!(is_complete(world.node(SHIP), file.id));
+}
+
+#[test]
+fn a_small_file_that_nobody_at_the_site_could_read_comes_down_for_the_next_reader() {
+    let mut world = World::new(0);
+    let id = world.group(HUB, "fay", &["ann"]);
+    world.converge();
+    let (FileCopy { file, .. }, _) = world.attach(HUB, "fay", &id, 9);
+    while world.read(SHIP, None, &id).is_empty() {
+        world.exchange(0, false);
+    }
+    world.change_site(0, SiteChange::Remove(vec![user("ann")])).unwrap();
+    world.exchange(0, false);
+    assert!(!is_complete(world.node(SHIP), file.id));
+    world.change_site(0, SiteChange::Add(vec![user("fay")])).unwrap();
+    world.converge();
+    assert!(is_complete(world.node(SHIP), file.id));
+}
+
+#[test]
+fn a_recall_before_the_bytes_are_up_takes_the_file_from_forwards_too() {
+    let (mut world, id) = crew();
+    let office = world.group(HUB, "fay", &["gus"]);
+    let (FileCopy { file, .. }, seq) = world.attach(SHIP, "ann", &id, 9);
+    while world.read(HUB, None, &id).is_empty() {
+        world.exchange(0, false);
+    }
+    let from = Some(Holder::Message(id.clone(), seq));
+    world.post_file(HUB, "fay", &office, FileRef { id: file.id, from });
+    world.revise(SHIP, &user("ann"), (&id, seq), Revision::Recall).unwrap();
+    world.converge();
+    assert!(world.hub.view(|view| view.file(file.id)).is_none());
 }
 
 #[test]
