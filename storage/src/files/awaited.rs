@@ -134,13 +134,16 @@ pub(crate) fn expect(
     FileCopy { file, thumbnail }: &FileCopy,
     (from, mut owner): Source<'_>,
 ) -> Result<Option<Attachment>, Fault> {
+    // A restored site may still have a file, or a part of it, as its owner's upload. Only the hub may claim such a one.
+    let is_trusted = *from == SiteId::hub();
     match tx.any_file(file.id)? {
         // A backup or a node may already have let its parts go.
         Some(record) if record.keeping == Keeping::Over => uploads::remove(tx, &record)?,
-        Some(record) => {
-            let is_usable = record.is_complete() || is_awaited(tx, &record)?;
-            return Ok(is_usable.then_some(record.upload.file));
+        Some(record) if record.is_complete() || is_awaited(tx, &record)? => {
+            return Ok(Some(record.upload.file));
         }
+        Some(record) if is_trusted => uploads::remove(tx, &record)?,
+        Some(_) => return Ok(None),
         None => {}
     }
     if uploads::is_retired(tx, file.id)? {
@@ -151,7 +154,7 @@ pub(crate) fn expect(
     }
     let mut file = Attachment { thumbnail: None, ..file.clone() };
     if let Some(small) = thumbnail
-        && tx.live_file(small.id)?.is_none_or(|it| it.owner.as_ref() == owner)
+        && tx.live_file(small.id)?.is_none_or(|it| is_trusted || it.owner.as_ref() == owner)
         && let Some(small) =
             expect(tx, &FileCopy { file: small.clone(), thumbnail: None }, (from, owner))?
         && small.thumbnail.is_none()

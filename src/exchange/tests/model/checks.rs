@@ -272,8 +272,9 @@ impl World {
                         .thread
                         .clone()
                         .filter(|root| has_root(root) || copy.thread.as_ref() == Some(root));
-                    let has_whole_past =
-                        !lost && holding.first <= record.gone_to() + 1 && first == 1;
+                    let has_whole_past = !lost
+                        && holding.first <= record.gone_to() + 1
+                        && (first, hidden_to) == (1, 0);
                     let thread = if has_whole_past {
                         original.thread.clone()
                     } else if lost {

@@ -7,7 +7,7 @@ use roost_storage::command::Command;
 use roost_storage::files::{Holder, MAX_UNASKED_BYTES};
 use roost_storage::messages::Message;
 use roost_storage::model::{ConversationId, SiteId, UserId};
-use roost_storage::sites::{Item, MessageId, Want};
+use roost_storage::sites::{Item, MessageId, RefusedAction, Want};
 use roost_storage::store::MetadataKey;
 
 use crate::checks::stored;
@@ -150,7 +150,8 @@ impl World {
                     );
                 };
                 // The hub has refused its removal.
-                if node.view(|view| view.file(file.id)).is_none() && self.has_refused_removal(site)
+                if node.view(|view| view.file(file.id)).is_none()
+                    && self.has_refused(site, RefusedAction::RemoveFile)
                 {
                     continue;
                 }
@@ -164,8 +165,8 @@ impl World {
         }
     }
 
-    pub(crate) fn has_refused_removal(&self, site: usize) -> bool {
+    pub(crate) fn has_refused(&self, site: usize, action: RefusedAction) -> bool {
         let refused = self.sites[site].node.view(|view| view.refused_writes(0));
-        refused.iter().any(|(_, it)| it.action == roost_storage::sites::RefusedAction::RemoveFile)
+        refused.iter().any(|(_, it)| it.action == action)
     }
 }

@@ -8,7 +8,7 @@ use roost_storage::files::{
     Attachment, Due, FileCommand, FileId, Holder, Keeping, MAX_PART_BYTES, Part, Upload,
 };
 use roost_storage::model::{SiteId, UserId};
-use roost_storage::sites::{Item, SiteChange};
+use roost_storage::sites::{Item, RefusedAction, SiteChange};
 
 use crate::link::Shared;
 use crate::node::Node;
@@ -109,7 +109,8 @@ impl World {
                     .node
                     .view(|view| view.file(id))
                     .is_some_and(|it| !it.is_complete())
-                || self.has_refused_removal(site)
+                || self.has_refused(site, RefusedAction::RemoveFile)
+                || self.has_refused(site, RefusedAction::Recall)
                 || !self.is_shown_at_hub(site, id);
             assert!(is_excused, "promise 3: the site has lost {id} before it went up");
             self.change_site(site, SiteChange::Lacks(id)).unwrap();

@@ -183,6 +183,22 @@ fn a_small_file_that_nobody_at_the_site_could_read_comes_down_for_the_next_reade
 }
 
 #[test]
+fn a_site_that_is_restored_to_the_middle_of_an_upload_gets_the_whole_file_back() {
+    // After each entry of the thumbnail's and the file's upload.
+    for kept in 1..=4 {
+        let (mut world, id) = crew();
+        let before = world.node(SHIP).log.len();
+        let (FileCopy { file, .. }, _) = world.attach(SHIP, "ann", &id, 100);
+        world.converge();
+        world.restore(SHIP, before + kept, false);
+        world.converge();
+        assert_eq!(world.read(SHIP, None, &id)[0].files(), std::slice::from_ref(&file));
+        let mut both = [file.id].into_iter().chain(file.thumbnail);
+        assert!(both.all(|id| is_complete(world.node(SHIP), id)), "{kept}");
+    }
+}
+
+#[test]
 fn a_recall_before_the_bytes_are_up_takes_the_file_from_forwards_too() {
     let (mut world, id) = crew();
     let office = world.group(HUB, "fay", &["gus"]);
