@@ -149,7 +149,7 @@ impl World {
         site.uploads = Uploads::Awaited(answer.awaited);
         match sent.due.clone().zip(answer.download.as_ref()) {
             Some((due, Chunk::Bytes(_))) => add_part(&mut site.node, (due.id, due.received)),
-            Some((due, Chunk::Never)) => drop(site.node.must(site::pass_over(due))),
+            Some((due, Chunk::Never)) => site.node.must(site::pass_over(due)),
             _ => {}
         }
     }
