@@ -93,11 +93,13 @@ pub(crate) fn run(world: &mut World, kind: Kind) -> anyhow::Result<()> {
             && devices.iter().all(|it| !it.memory.lock().nodes.is_empty())
     })?;
 
+    let leader = world.common_leader();
     let faulty = begin(world, kind)?;
-    nodes.retain(|id| !faulty.contains(id));
+    // A node that has lost only the leader may come to lead, which leaves the old leader out.
+    let is_cut_in_part = |id: Host| kind == Kind::LeaderLink && Some(id) == leader;
+    nodes.retain(|id| !faulty.contains(id) && !is_cut_in_part(*id));
     let longest_ms =
         deliver(world, &nodes, &devices).with_context(|| format!("{kind:?} of {faulty:?}"))?;
-    // A node that lost only the leader may be elected, which leaves the old leader out.
     if longest_ms <= world.plan.slowness.scale(ELECTION_MS) && kind != Kind::LeaderLink {
         for device in &devices {
             let visited = &device.memory.lock().nodes;
