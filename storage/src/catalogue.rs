@@ -335,6 +335,7 @@ pub(crate) enum Kind {
     HubSettings = 208,
     AwaitedFile = 209,
     DueFile = 210,
+    UnsentFiles = 211,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

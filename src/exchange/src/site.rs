@@ -164,7 +164,7 @@ pub fn receive(
     let (mut items, mut caught_up) = (Vec::new(), None);
     let trouble = match answer {
         Err(trouble) => Some(trouble),
-        Ok(Answer { position, outcomes, items: state, moment, .. }) => {
+        Ok(Answer { position, outcomes, items: state, moment, awaited, .. }) => {
             let continues = view.has_position(&link, position)?;
             let last_outcome = outcomes.get(MAX_LISTED - 1).map(|(number, _)| *number);
             let confirmed = last_outcome.unwrap_or(u64::MAX).min(position.count);
@@ -183,6 +183,9 @@ pub fn receive(
                 items.extend(steps.chain(last).map(Item::Confirm));
             }
             if takes_state {
+                if awaited.is_none() && view.has_unsent_files(confirmed)? {
+                    items.push(Item::Uploaded(confirmed));
+                }
                 items.extend(state);
                 caught_up = moment;
             }

@@ -46,7 +46,8 @@ statuses! {
     ]
     ExportStatus::Omitted("sites, and a site's link to its hub") => [
         Place, MessageCopy, Site, SitePerson, SiteOutcome, Erasure, HubLink, LocalPerson, Outbox, Unconfirmed,
-        Refused, Holding, HubStay, Want, RefusedSend, ListedAtHub, ListingVersion, HubOrder, HubSettings, AwaitedFile, DueFile;
+        Refused, Holding, HubStay, Want, RefusedSend, ListedAtHub, ListingVersion, HubOrder, HubSettings, AwaitedFile, DueFile,
+        UnsentFiles;
     ]
     ExportStatus::Omitted("invitations") => [
         Invitations, BindingsSince;

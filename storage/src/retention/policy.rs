@@ -112,7 +112,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         };
         if let Some(cutoff_ms) = expired_ms.max(evicted_to_ms) {
             // Eviction spares what a site has yet to send to its hub.
-            let unsent = evicted_to_ms.map(|_| sites::first_unconfirmed(self.store, id));
+            let unsent = evicted_to_ms.map(|_| sites::first_unsent(self.store, id));
             let unsent = unsent.transpose()?.flatten().unwrap_or(u64::MAX);
             to = self.advance_while(id, to, last, |message| {
                 message.at_ms <= cutoff_ms

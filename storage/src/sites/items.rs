@@ -375,6 +375,8 @@ pub enum Item {
     Fetch(FileId, Holder),
     /// The hub does not supply a file for this holder.
     PassOver(FileId, Holder),
+    /// The hub has all files of this many requests.
+    Uploaded(u64),
 }
 
 impl Item {

@@ -3,7 +3,7 @@
 use super::MessageId;
 use crate::catalogue::Kind;
 use crate::model::{ConversationId, SiteId, UserId};
-use crate::store::keys::{key_for, with_number};
+use crate::store::keys::{all_of, key_for, with_number};
 
 pub(super) fn place() -> Vec<u8> {
     key_for(Kind::Place, "", "")
@@ -72,6 +72,19 @@ pub(super) fn unconfirmed_in(conversation: &ConversationId) -> Vec<u8> {
 /// The last unconfirmed request about a message, or with 0 the conversation's creation.
 pub(super) fn unconfirmed(conversation: &ConversationId, seq: u64) -> Vec<u8> {
     with_number(unconfirmed_in(conversation), seq)
+}
+
+pub(super) fn all_unsent_files() -> Vec<u8> {
+    all_of(Kind::UnsentFiles)
+}
+
+pub(super) fn unsent_files_in(conversation: &ConversationId) -> Vec<u8> {
+    key_for(Kind::UnsentFiles, conversation.as_str(), "")
+}
+
+/// The request of a message whose files the hub may lack.
+pub(super) fn unsent_files(conversation: &ConversationId, seq: u64) -> Vec<u8> {
+    with_number(unsent_files_in(conversation), seq)
 }
 
 /// The prefix of the refusals, which the request's number follows.
@@ -144,6 +157,8 @@ mod tests {
             (listing_version(), b"\x0d\xce\0"),
             (runs(&id), b"\x0d\xcf\x01g"),
             (hub_settings(), b"\x0d\xd0\0"),
+            (all_unsent_files(), b"\x0d\xd3"),
+            (unsent_files(&id, 258), b"\x0d\xd3\x01g\0\0\0\0\0\0\x01\x02"),
         ];
         for (key, bytes) in golden {
             assert_eq!(key, bytes);

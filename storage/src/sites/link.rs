@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Erasure, Item, Place, Position, Secret, keys, listed, mirror, outbox, positions, refusals,
-    rejection_of, require, roster, set_place, wants,
+    rejection_of, require, roster, set_place, unsent_files, wants,
 };
 use crate::Fault;
 use crate::command::{Actor, Effect, Rejection, Reply};
@@ -198,6 +198,7 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
         Item::History(mark) => link.history = Some(mark),
         Item::Outcome(_, number, outcome) => refusals::record(tx, &link, number, outcome)?,
         Item::Confirm(count) => outbox::confirm(tx, &mut link, count)?,
+        Item::Uploaded(count) => unsent_files::confirm(tx, count)?,
         Item::Contact(trouble) => {
             (link.contact_ms, link.trouble) = (tx.now_ms(), trouble);
             outbox::trim(tx, &mut link)?;

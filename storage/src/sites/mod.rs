@@ -9,6 +9,7 @@
 //! | `export` | hub | reads the state that goes down |
 //! | `link` | site | its record of the hub |
 //! | `outbox` | site | decides which commands run, and records those that go up |
+//! | `unsent_files` | site | the messages whose files have yet to go up |
 //! | `changes` | site | applies the writes other than messages, until the hub has decided them |
 //! | `holds` | site | keeps for the hub what a legal hold covers |
 //! | `refusals` | site | what the hub has refused |
@@ -24,6 +25,7 @@ pub(crate) mod relayed;
 mod export;
 pub(crate) mod link;
 mod outbox;
+mod unsent_files;
 mod changes;
 mod holds;
 mod refusals;
@@ -48,13 +50,12 @@ pub use self::link::{Link, Trouble};
 pub(crate) use self::listed::is_only_listed;
 pub use self::mirror::Holding;
 pub(crate) use self::mirror::forget_stay;
-pub(crate) use self::outbox::first_unconfirmed;
 pub use self::refusals::{Refused, RefusedAction};
 pub use self::registry::{Contact, Moment, Secret, Site, SiteChange, SiteState};
 pub use self::relayed::Relayed;
 pub use self::wants::{Fill, Stage, Subject, Want};
 use crate::command::{Attempt, Command, Rejection, Reply};
-use crate::model::{ClientId, SiteId, UserId};
+use crate::model::{ClientId, ConversationId, SiteId, UserId};
 use crate::retention::Retention;
 use crate::store::View;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
@@ -147,6 +148,12 @@ fn check_retention(command: &Command) -> Result<(), Rejection> {
         !matches!(retention, Retention::UntilDelivered { .. }),
         "a cluster with sites has no `until_delivered` retention",
     )
+}
+
+/// The first message of a conversation of which a site has yet to send something to its hub.
+pub(crate) fn first_unsent(store: &impl Lookup, id: &ConversationId) -> Result<Option<u64>, Fault> {
+    let firsts = [outbox::first_unconfirmed(store, id)?, unsent_files::first(store, id)?];
+    Ok(firsts.into_iter().flatten().min())
 }
 
 /// Lets a hub tell a site that has heard of the departures just recorded from one that has not.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::link::{self, Link};
 use super::{
     Action, DAY_MS, Lost, MAX_LISTED, NewGroup, Position, Want, changes, export, keys, mirror,
-    require, require_users, roster, wants,
+    require, require_users, roster, unsent_files, wants,
 };
 use crate::Fault;
 use crate::command::{Actor, Command, Rejection, Reply};
@@ -103,7 +103,11 @@ pub(super) fn apply(tx: &mut Tx<'_>, command: Command) -> Result<Reply, Refusal>
         Kind::Create => creation_of(tx, (&conversation, &link::load(tx)?.name))?,
         _ => None,
     };
+    let is_send = kind == Kind::Send;
     let number = append(tx, (user, conversation.clone(), seq), kind, whole)?;
+    if is_send {
+        unsent_files::record(tx, (&conversation, seq), number)?;
+    }
     metadata::put_value(tx, keys::unconfirmed(&conversation, seq), Some(&number))?;
     Ok(reply)
 }
@@ -336,7 +340,7 @@ pub(super) fn is_unconfirmed(
 }
 
 /// The first message of a conversation with an unconfirmed request; 0 for its creation.
-pub(crate) fn first_unconfirmed(
+pub(super) fn first_unconfirmed(
     store: &impl Lookup,
     id: &ConversationId,
 ) -> Result<Option<u64>, Fault> {

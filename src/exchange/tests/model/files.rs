@@ -7,12 +7,12 @@ use roost_storage::command::Command;
 use roost_storage::files::{
     Attachment, Due, FileCommand, FileId, Holder, Keeping, MAX_PART_BYTES, Part, Upload,
 };
-use roost_storage::model::{SiteId, UserId};
+use roost_storage::model::{ConversationId, SiteId, UserId};
 use roost_storage::sites::{Item, RefusedAction, SiteChange};
 
 use crate::link::Shared;
 use crate::node::Node;
-use crate::world::World;
+use crate::world::{Site, World};
 
 /// Adds a file's next part, if it is at this offset.
 fn add_part(node: &mut Node, (id, offset): FileOffset) {
@@ -110,7 +110,6 @@ impl World {
                     .view(|view| view.file(id))
                     .is_some_and(|it| !it.is_complete())
                 || self.has_refused(site, RefusedAction::RemoveFile)
-                || self.has_refused(site, RefusedAction::Recall)
                 || !self.is_shown_at_hub(site, id);
             assert!(is_excused, "promise 3: the site has lost {id} before it went up");
             self.change_site(site, SiteChange::Lacks(id)).unwrap();
@@ -119,11 +118,21 @@ impl World {
         }
     }
 
-    /// Whether the hub shows a file in one of the site's messages.
+    /// Whether the hub shows a file in one of the site's messages, other than one whose recall it has refused.
     fn is_shown_at_hub(&self, site: usize, file: FileId) -> bool {
-        let mut messages = (self.conversations.iter())
-            .flat_map(|id| crate::checks::stored(&self.hub, id))
-            .filter(|it| it.origin().is_some_and(|it| it.id.place == self.sites[site].name));
+        let Site { name, node, .. } = &self.sites[site];
+        let refused = node.view(|view| view.refused_writes(0));
+        let was_recalled = |id: &ConversationId, seq| {
+            let mut recalls = refused.iter().filter(|(_, it)| it.action == RefusedAction::Recall);
+            recalls.any(|(_, it)| it.conversation == *id && it.seq == seq)
+        };
+        let mut messages = self.conversations.iter().flat_map(|id| {
+            crate::checks::stored(&self.hub, id).into_iter().filter(|message| {
+                message
+                    .origin()
+                    .is_some_and(|it| it.id.place == *name && !was_recalled(id, it.id.seq))
+            })
+        });
         let is_live =
             self.hub.view(|view| view.file(file)).is_some_and(|it| it.keeping != Keeping::Over);
         is_live

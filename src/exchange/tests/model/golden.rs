@@ -291,6 +291,7 @@ fn items(vectors: &mut Vectors) {
         Dismiss(group()),
         Fetch(FILE, Holder::Profile(bob())),
         PassOver(FILE, Holder::Profile(bob())),
+        Uploaded(300),
     }
 }
 

@@ -106,7 +106,7 @@ impl Node {
             count += usize::from(key[1] != 191);
             ControlFlow::Continue(())
         };
-        self.engine.visit(&[13, 190], &[13, 211], Direction::Ascending, &mut visitor).unwrap();
+        self.engine.visit(&[13, 190], &[13, 212], Direction::Ascending, &mut visitor).unwrap();
         count
     }
 

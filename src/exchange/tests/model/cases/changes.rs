@@ -39,7 +39,7 @@ impl World {
         sent(self.post(place, &user(by), target, "".into(), extras, None)).1
     }
 
-    fn attach(
+    pub(super) fn attach(
         &mut self,
         place: Place,
         by: &str,

@@ -5,7 +5,8 @@ use roost_storage::messages::{Extras, Target};
 use roost_storage::retention::{EvictStep, ReleaseSearch, Retention};
 
 use super::{DAY_MS, HUB, MINE, SHIP, crew};
-use crate::world::user;
+use crate::files::is_complete;
+use crate::world::{World, user};
 
 #[test]
 fn a_lifetime_travels_as_the_time_that_remains() {
@@ -38,23 +39,52 @@ fn a_copy_ends_no_later_than_the_hubs_retention_says() {
     world.assert_everywhere(&id, &[]);
 }
 
-#[test]
-fn eviction_spares_an_unsent_message() {
-    let (mut world, id) = crew();
-    world.say(SHIP, "ann", &id, "sent");
-    world.converge();
-    world.say(SHIP, "ann", &id, "unsent");
+/// A day later, the ship begins a round that covers all messages.
+fn begin_eviction(world: &mut World) {
     world.pass(DAY_MS);
     let node = world.node(SHIP);
     node.must(Command::SetEviction { enabled: Some(true), min_age_ms: None });
     let version = node.view(|view| view.eviction()).version;
     let step = EvictStep::Begin { before_ms: u64::MAX, node: 1, held: 0 };
     node.must(Command::Evict { version, step });
+}
+
+fn evict(world: &mut World) {
+    let node = world.node(SHIP);
     let steps = node.view(|view| view.needless(&mut ReleaseSearch::for_eviction(), node.now_ms));
     steps.into_iter().for_each(|step| node.must(step));
+}
+
+#[test]
+fn eviction_spares_an_unsent_message() {
+    let (mut world, id) = crew();
+    world.say(SHIP, "ann", &id, "sent");
+    world.converge();
+    world.say(SHIP, "ann", &id, "unsent");
+    begin_eviction(&mut world);
+    evict(&mut world);
     assert_eq!(world.texts(SHIP, &id), ["unsent"]);
     world.converge();
     assert_eq!(world.texts(MINE, &id), ["sent", "unsent"]);
+}
+
+#[test]
+fn eviction_spares_a_sent_message_until_its_file_has_gone_up() {
+    let (mut world, id) = crew();
+    world.say(SHIP, "ann", &id, "sent");
+    let file = world.attach(SHIP, "ann", &id, 9).0.file.id;
+    while world.link(0).confirmed != world.link(0).written {
+        world.exchange(0, false);
+    }
+    assert!(!is_complete(&world.hub, file));
+    begin_eviction(&mut world);
+    world.node(SHIP).restart();
+    evict(&mut world);
+    assert_eq!(world.read(SHIP, None, &id).len(), 1);
+    world.call();
+    assert!(is_complete(&world.hub, file));
+    evict(&mut world);
+    assert_eq!(world.read(SHIP, None, &id), []);
 }
 
 #[test]
