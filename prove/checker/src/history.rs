@@ -252,6 +252,11 @@ pub enum Op {
         /// The conversation ID.
         conversation: String,
     },
+    /// Lists a conversation, so that users may read it without joining.
+    List {
+        /// The conversation ID.
+        conversation: String,
+    },
     /// Makes earlier history visible to new members again.
     ShowPast {
         /// The conversation ID.

@@ -8,7 +8,8 @@
 //! is linear in the history's length, thanks to server-assigned sequences. Only device cursors and dedup keys need a
 //! linearizability search ([`registers`]).
 //!
-//! Reading order: [`history`], `recording`, [`report`], `index`, `promises`, [`linear`], [`registers`], [`svg`].
+//! Reading order: [`history`], `recording`, [`report`], `index`, `promises`, [`linear`], [`registers`], [`svg`]. A hub and its
+//! sites have other promises, and a record of their own ([`sites`]).
 
 pub mod history;
 
@@ -25,6 +26,8 @@ pub mod linear;
 pub mod registers;
 
 pub mod svg;
+
+pub mod sites;
 
 pub use history::{Answer, Event, History, Op, Stage};
 pub use report::{Report, Verdict, Violation};

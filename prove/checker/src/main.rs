@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::Parser;
-use roost_checker::{History, Verdict, check, svg};
+use roost_checker::{History, Verdict, check, sites, svg};
 
 /// Say which of Roost's promises a history breaks
 #[derive(Debug, Parser)]
@@ -20,12 +20,20 @@ struct Arguments {
     /// Draw each violation into this folder
     #[arg(long, value_name = "DIR")]
     svg: Option<PathBuf>,
+    /// The file is an episode of `roost prove --sites`
+    #[arg(long, conflicts_with = "svg")]
+    sites: bool,
 }
 
 fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
     let file = File::open(&arguments.history)
         .with_context(|| format!("cannot open {}", arguments.history.display()))?;
+    if arguments.sites {
+        let violations = sites::check(&serde_json::from_reader(BufReader::new(file))?);
+        violations.iter().try_for_each(|it| writeln!(std::io::stdout(), "{it}"))?;
+        return Ok(ExitCode::from(u8::from(!violations.is_empty())));
+    }
     let history = History::read(BufReader::new(file))?;
     let report = check(&history);
     if let Some(folder) = &arguments.svg {

@@ -1,7 +1,8 @@
 //! Converts protocol requests and responses into history events.
 
 use roost_protocol::{
-    Body, CompactString, History, Message, Past, Request, Response, Retention, SendMessage, Target,
+    Body, CompactString, History, Message, Past, Request, Response, Retention, SendMessage, Switch,
+    Target,
 };
 
 use crate::history::{Answer, Extras, Op};
@@ -112,6 +113,11 @@ impl Op {
             }
             Request::ChangeConversation(request) if request.terms.history.is_some() => {
                 Self::ShowPast { conversation: request.conversation.to_string() }
+            }
+            Request::ChangeConversation(request)
+                if request.terms.switch(Switch::Listed) == Some(true) =>
+            {
+                Self::List { conversation: request.conversation.to_string() }
             }
             Request::SetRelation(request) => Self::Relate { user, other: request.user.to_string() },
             other => Self::Other { name: other.kind().as_str().to_owned() },

@@ -34,6 +34,7 @@ mod planned;
 mod replacing;
 mod roles;
 mod backups;
+mod restoring;
 
 pub(crate) use backups::CompletedBackup;
 pub(crate) use corruption::Damage;
@@ -56,6 +57,8 @@ pub(crate) struct Cluster {
     clocks: bool,
     /// Whether nodes verify their whole store at startup, and reject an inconsistent one.
     verifying: AtomicBool,
+    /// The number of its first node, which the others follow.
+    first: u64,
     nodes: Vec<Mutex<Node>>,
     /// Held while a node is replaced or its store corrupted, so that at most one node is permanently lost at a time.
     replacing: tokio::sync::Mutex<()>,
@@ -83,6 +86,8 @@ struct Node {
     upgraded: bool,
     /// Whether the node uses its alternate peer port.
     moved: bool,
+    /// Whether it began a cluster from a backup.
+    is_restored: bool,
     /// Its invitation, if it replaced another node.
     invitation: Option<String>,
     /// The sources whose packets it drops, by fault.
@@ -93,6 +98,7 @@ impl Cluster {
     /// Makes the keys and starts all nodes of a new cluster.
     pub(crate) async fn start(
         options: &Options,
+        first: u64,
         folder: PathBuf,
         links: Arc<Links>,
     ) -> anyhow::Result<Self> {
@@ -105,6 +111,7 @@ impl Cluster {
             verifying: AtomicBool::new(options.engine == "sled"),
             disks: Vec::new(),
             links,
+            first,
             nodes: (0..options.nodes).map(|_| Mutex::default()).collect(),
             replacing: tokio::sync::Mutex::default(),
             errors: Mutex::default(),
@@ -131,18 +138,18 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// The nodes' numbers, from 1.
+    /// The nodes' numbers.
     pub(crate) fn numbers(&self) -> Vec<u64> {
-        (1..=self.nodes.len() as u64).collect()
+        (self.first..).take(self.nodes.len()).collect()
     }
 
     /// A random node.
     pub(crate) fn any_node(&self, rng: &mut StdRng) -> u64 {
-        rng.random_range(0..self.nodes.len()) as u64 + 1
+        rng.random_range(0..self.nodes.len()) as u64 + self.first
     }
 
     fn node(&self, node: u64) -> &Mutex<Node> {
-        &self.nodes[node as usize - 1]
+        &self.nodes[(node - self.first) as usize]
     }
 
     fn keys(&self) -> PathBuf {
@@ -159,7 +166,9 @@ impl Cluster {
     /// # Panics
     /// If no fault of the run needs disks.
     pub(crate) fn disk(&self, node: u64) -> &LossyDisk {
-        self.disks.get(node as usize - 1).expect("disks are mounted for the faults that need them")
+        self.disks
+            .get((node - self.first) as usize)
+            .expect("disks are mounted for the faults that need them")
     }
 
     /// Sets a node's clock offset.
@@ -267,7 +276,7 @@ impl Cluster {
                 .arg("--keys")
                 .arg(self.keys())
                 .args(["--node-id", &node.to_string()])
-                .args(["--peers", &peers]),
+                .args((!state.is_restored).then(|| format!("--peers={peers}"))),
         };
         let process = command
             .arg("--data")

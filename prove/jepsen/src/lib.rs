@@ -8,7 +8,7 @@
 //! The server's own `roost prove` runs the same with whatever the machine allows ([`prove`]).
 //!
 //! Reading order: `sandbox`, `network`, `links`, `disk`, `lasting`, `clocks`, `cluster`, `recorder`, `tried`, `clients`,
-//! `nemesis`, `finish`, `page`, `run`; and `crash_cycles`, which tests power loss with `engines` and `stores` alone.
+//! `nemesis`, `finish`, `page`, `run`; `sites`, for a hub and its sites; and `crash_cycles`, which tests power loss with `engines` and `stores` alone.
 
 mod clients;
 mod clocks;
@@ -29,6 +29,7 @@ mod recorder;
 mod run;
 mod sandbox;
 mod shell;
+mod sites;
 mod stores;
 mod tried;
 mod engine_trace;

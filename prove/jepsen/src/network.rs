@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use crate::sandbox;
 use crate::shell::{sh, with_input};
@@ -12,9 +13,12 @@ pub(crate) const CLIENT_PORT: u16 = 25_070;
 /// The port for peers, on every node.
 pub(crate) const PEER_PORT: u16 = 25_071;
 
-/// A node's IP address; a loopback address if namespaces are unavailable.
+/// Whether each node has a namespace of its own.
+static IS_DIVIDED: AtomicBool = AtomicBool::new(false);
+
+/// A node's IP address; a loopback address unless it has a namespace.
 pub(crate) fn address(node: u64) -> String {
-    if sandbox::inside() { format!("10.77.0.{node}") } else { format!("127.0.77.{node}") }
+    if IS_DIVIDED.load(Relaxed) { format!("10.77.0.{node}") } else { format!("127.0.77.{node}") }
 }
 
 /// The nodes' subnet.
@@ -24,7 +28,12 @@ pub(crate) const CLIENTS: &str = "10.77.0.254";
 
 /// The command prefix that runs a program in a node's namespace.
 pub(crate) fn at(node: u64) -> String {
-    if sandbox::inside() { format!("ip netns exec n{node}") } else { "env".to_owned() }
+    if IS_DIVIDED.load(Relaxed) { format!("ip netns exec n{node}") } else { "env".to_owned() }
+}
+
+/// Makes the sandbox's loopback addresses usable.
+pub(crate) async fn make_loopback() -> anyhow::Result<()> {
+    if sandbox::inside() { sh("ip link set lo up").await.map(drop) } else { Ok(()) }
 }
 
 /// Makes the bridge and the nodes' namespaces. The names are private to the sandbox.
@@ -34,7 +43,7 @@ pub(crate) async fn make(nodes: u64) -> anyhow::Result<()> {
     }
     // `ip netns` keeps its names below /run.
     sh("mount -t tmpfs tmpfs /run").await?;
-    sh("ip link set lo up").await?;
+    IS_DIVIDED.store(true, Relaxed);
     sh("ip link add br0 type bridge").await?;
     sh(&format!("ip addr add {CLIENTS}/24 dev br0")).await?;
     sh("ip link set br0 up").await?;

@@ -57,6 +57,9 @@ pub(crate) struct Options {
     /// How many of the nodes are replicas
     #[arg(long, default_value_t = 0)]
     pub(crate) replicas: u64,
+    /// Run a hub and this many sites, each of `--nodes`, through faults of their own
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=4))]
+    pub(crate) sites: u64,
     /// How long faults are made, for each round
     #[arg(long, default_value = "60s", value_parser = humantime::parse_duration)]
     pub(crate) time: Duration,

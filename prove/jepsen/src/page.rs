@@ -37,7 +37,7 @@ pub(crate) fn write(result: &RoundResult<'_>, faults: &[Fault]) -> String {
          padding:.15rem 1rem .15rem 0}}pre{{overflow:auto;background:#8881;padding:1rem}}</style>\n<h1>{verdict}</h1>\n<p>{} nodes \
          of this machine and their clients, through {} faults in {} s, with seed {seed}. What clients were told was held against all \
          that every node has at the end.</p>\n",
-        options.nodes,
+        options.nodes * (1 + options.sites),
         faults.len(),
         options.time.as_secs(),
     );

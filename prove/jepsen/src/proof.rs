@@ -1,7 +1,7 @@
 //! `roost prove`: lets users test their server binary with the faults that their machine supports.
 
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -45,6 +45,8 @@ pub struct Proof {
     pub time: Duration,
     /// The cluster size.
     pub nodes: u64,
+    /// How many sites a hub gets; 0 for one cluster alone.
+    pub sites: u64,
     /// The random seed; generated if absent.
     pub seed: Option<u64>,
     /// The folder that gets the page, the history and the nodes' logs.
@@ -72,6 +74,16 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
         true => sandbox::scratch(),
         false => std::env::temp_dir().join(format!("roost-proof-{}", std::process::id())),
     };
+    let Proof { program, time, nodes, sites, seed, out } = proof;
+    let faults = if sites == 0 { possible_faults(&scratch) } else { Vec::new() };
+    let defaults = Options::try_parse_from(["prove"])?;
+    let options =
+        Options { binary: Some(program), nodes, sites, time, faults, seed, out, ..defaults };
+    block_on(run::run_in(options, scratch))
+}
+
+/// The faults for one cluster. Says which this machine does not allow.
+fn possible_faults(scratch: &Path) -> Vec<Kind> {
     let mut faults = PORTABLE_FAULTS.to_vec();
     let mut missing = Vec::new();
     if sandbox::inside() {
@@ -81,7 +93,7 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
         faults.sort_by_key(|kind| !kind.awaits_delivery());
         missing.push("cut connections (needs Linux with ip and nft, and user namespaces or root)");
     }
-    match has_disks(&scratch) {
+    match has_disks(scratch) {
         true => {
             // Early enough for a short run.
             faults.insert(FIRST.len(), Kind::HungDisk);
@@ -92,14 +104,11 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
     for what in missing {
         print_line(&format!("this machine allows no {what}"));
     }
-    let Proof { program, time, nodes, seed, out } = proof;
-    let defaults = Options::try_parse_from(["prove"])?;
-    let options = Options { binary: Some(program), nodes, time, faults, seed, out, ..defaults };
-    block_on(run::run_in(options, scratch))
+    faults
 }
 
 /// Whether a disk that can lose its power can be mounted here.
-fn has_disks(scratch: &std::path::Path) -> bool {
+fn has_disks(scratch: &Path) -> bool {
     let path = scratch.join("trial");
     std::fs::create_dir_all(&path).is_ok() && LossyDisk::mount(&path).is_ok()
 }

@@ -21,7 +21,7 @@ use crate::options::Options;
 use crate::page::RoundResult;
 use crate::recorder::Recorder;
 use crate::shell::sh;
-use crate::{clocks, finish, network, page, sandbox};
+use crate::{clocks, finish, network, page, sandbox, sites};
 
 /// Runs all rounds; fails if one breaks a promise.
 pub(crate) async fn run(options: Options) -> anyhow::Result<ExitCode> {
@@ -46,7 +46,11 @@ pub(crate) async fn run_in(options: Options, scratch: PathBuf) -> anyhow::Result
 async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
     anyhow::ensure!(options.replicas < options.nodes, "--replicas must be less than --nodes");
     fs::create_dir_all(&options.out)?;
-    network::make(options.nodes).await?;
+    network::make_loopback().await?;
+    // A site's link is plain HTTP, which it allows only on loopback.
+    if options.sites == 0 {
+        network::make(options.nodes).await?;
+    }
     let slow = options.kinds().contains(&Kind::Slow) || options.lasting.round_trip.is_some();
     let links = Arc::new(if slow {
         Links::make(options.lasting.conditions()).await?
@@ -58,7 +62,17 @@ async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
     let mut all_passed = true;
     for round in 0..options.rounds {
         let seed = first.wrapping_add(round);
-        all_passed &= Box::pin(run_round(options, seed, scratch, &links)).await?;
+        let folder = scratch.join(format!("round-{seed}"));
+        fs::create_dir_all(&folder)?;
+        let out = options.out.join(format!("round-{seed}"));
+        let _ = fs::remove_dir_all(&out);
+        fs::create_dir_all(&out)?;
+        let passed = match options.sites {
+            0 => Box::pin(run_round(options, seed, (&folder, &out), &links)).await,
+            _ => Box::pin(sites::run_round(options, seed, (&folder, &out), &links)).await,
+        };
+        fs::remove_dir_all(&folder)?;
+        all_passed &= passed?;
     }
     Ok(all_passed)
 }
@@ -67,29 +81,31 @@ async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
 async fn run_round(
     options: &Options,
     seed: u64,
-    scratch: &Path,
+    (folder, out): (&Path, &Path),
     links: &Arc<Links>,
 ) -> anyhow::Result<bool> {
     print_line(&format!("round with seed {seed}: {} nodes, {:?}", options.nodes, options.kinds()));
-    let folder = scratch.join(format!("round-{seed}"));
-    fs::create_dir_all(&folder)?;
-    let out = options.out.join(format!("round-{seed}"));
-    let _ = fs::remove_dir_all(&out);
-    fs::create_dir_all(&out)?;
-    let cluster = Arc::new(Cluster::start(options, folder.clone(), links.clone()).await?);
-    let outcome = run_workload(options, seed, &cluster, &out).await;
+    let cluster = Arc::new(Cluster::start(options, 1, folder.to_owned(), links.clone()).await?);
+    let outcome = run_workload(options, seed, &cluster, out).await;
+    keep_evidence(&cluster, out, !matches!(outcome, Ok(true))).await?;
+    outcome
+}
+
+/// Ends a cluster's nodes, and copies their logs to `out`. After a failure it also copies their data.
+pub(crate) async fn keep_evidence(
+    cluster: &Cluster,
+    out: &Path,
+    has_failed: bool,
+) -> anyhow::Result<()> {
     for node in cluster.numbers() {
         cluster.kill(node).await?;
         fs::copy(cluster.log(node), out.join(format!("node-{node}.log")))?;
-        if !matches!(outcome, Ok(true)) {
+        if has_failed {
             let (data, saved_copy) = (cluster.data(node), out.join(format!("node-{node}")));
             sh(&format!("cp -r {} {}", data.display(), saved_copy.display())).await?;
         }
     }
-    // Disks are unmounted with it.
-    drop(cluster);
-    fs::remove_dir_all(&folder)?;
-    outcome
+    Ok(())
 }
 
 async fn run_workload(
@@ -115,6 +131,7 @@ async fn run_workload(
     clients.stop().await?;
     let mut problems = cluster.take_exits();
     problems.extend(election_under_load);
+    problems.append(&mut shared.problems.lock());
     let stats = stats?;
     problems.extend(stats.too_slow.iter().map(|problem| format!("slow recovery: {problem}")));
     problems.extend(stats.undelivered.iter().map(|problem| format!("promise 22: {problem}")));
@@ -204,7 +221,7 @@ fn summarize(times: &[Duration]) -> String {
     }
 }
 
-fn lines(before: &str, all: &[String]) -> String {
+pub(crate) fn lines(before: &str, all: &[String]) -> String {
     all.iter().map(|line| format!("{before}{line}\n")).collect()
 }
 

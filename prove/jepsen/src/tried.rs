@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use clap::ValueEnum as _;
 use parking_lot::Mutex;
-use roost_client::protocol::{ConversationKind, Request, RequestKind, Retention};
+use roost_client::protocol::{
+    ConversationKind, Permission, Request, RequestKind, Retention, Terms,
+};
 
 use crate::nemesis::Kind;
 
@@ -17,10 +19,13 @@ pub(crate) const FOLLOW: &str = "follow the feed";
 pub(crate) const UPLOAD: &str = "upload a file";
 pub(crate) const FIND: &str = "search with hits";
 pub(crate) const RECEIVE_CHUNK: &str = "receive a piece of a streamed reply";
+pub(crate) const SIGN_IN: &str = "sign in by invitation";
+pub(crate) const PLACE_HOLD: &str = "place a legal hold";
+pub(crate) const LIFT_HOLD: &str = "lift a legal hold";
 const READ_THREAD: &str = "read a thread";
 
 /// Backend and operator operations. This runner issues only those that have a constant.
-const BACKEND: [&str; 15] = [
+const BACKEND: [&str; 23] = [
     DELETE_CONVERSATION,
     DELETE_USER,
     DELETE_USER_AND_MESSAGES,
@@ -28,6 +33,14 @@ const BACKEND: [&str; 15] = [
     LIMIT_QUEUE_TIME,
     FOLLOW,
     UPLOAD,
+    SIGN_IN,
+    PLACE_HOLD,
+    LIFT_HOLD,
+    "sign in at a provider",
+    "guests",
+    "incoming webhooks",
+    "the default retention",
+    "imports",
     "send a file",
     "send over HTTP",
     "reuse a deleted user's name",
@@ -41,7 +54,12 @@ const BACKEND: [&str; 15] = [
 /// A separately counted form of an operation, and its predicate.
 type Form = (&'static str, fn(&Request) -> bool);
 
-const FORMS: [Form; 10] = [
+const FORMS: [Form; 12] = [
+    ("edit on a condition", |it| matches!(it, Request::Edit(it) if it.version.is_some())),
+    ("change a permission", |it| {
+        let sets = |terms: Terms| Permission::ALL.iter().any(|right| terms.who(*right).is_some());
+        matches!(it, Request::ChangeConversation(it) if sets(it.terms))
+    }),
     ("send into a thread", |it| matches!(it, Request::Send(it) if it.thread.is_some())),
     ("send a streamed reply", |it| matches!(it, Request::Send(it) if it.streaming)),
     ("send with data", |it| matches!(it, Request::Send(it) if !it.data.is_empty())),

@@ -1,6 +1,7 @@
 //! Guarantee 15, for searches: a search may omit any message, but shows none that its user cannot read.
 //!
-//! *Found outside*: the user is no member of the conversation. *Found deleted*: the conversation was deleted. *Found
+//! *Found outside*: the user is no member, and the conversation was never listed.
+//! *Found deleted*: the conversation was deleted. *Found
 //! hidden*: the user cleared the message, or joined after it where the past is hidden. Hits are also checked like any
 //! other read, which covers recalled, edited and expired messages.
 //!
@@ -27,6 +28,8 @@ struct Access<'h> {
     clears: Vec<(&'h str, u64, Effect)>,
     hides: Vec<Effect>,
     shows: Vec<Effect>,
+    /// The event at which the first call to list it began.
+    listed: Option<usize>,
 }
 
 /// A message that a search found.
@@ -92,6 +95,9 @@ fn access<'h>(index: &Index<'h>) -> HashMap<&'h str, Access<'h>> {
             Op::ShowPast { conversation } => {
                 all.entry(conversation).or_default().shows.push(effect);
             }
+            Op::List { conversation } => {
+                all.entry(conversation).or_default().listed.get_or_insert(call.begin);
+            }
             _ => {}
         }
     }
@@ -108,6 +114,8 @@ fn find_anomaly<'h>(index: &Index<'h>, access: &Access<'h>, hit: &Hit<'h>) -> Op
         Some(group) => group.earliest_join(user, (horizon, event)),
         None => access.parties.is_none_or(|parties| parties.contains(&user)).then_some(0),
     };
+    // One who only looks in sees what a member who joins now would.
+    let joined = joined.or(access.listed.filter(|listed| *listed < event).map(|_| event));
     let Some(joined) = joined else { return Some("found outside") };
     let changes = index.changes.conversations.get(conversation);
     let mut deletions = changes.into_iter().flat_map(|changes| &changes.deletions);

@@ -13,5 +13,6 @@ mod support;
 mod group;
 mod once;
 mod search;
+mod sites;
 mod streaming;
 mod threads;

@@ -43,6 +43,14 @@ fn only_members_find_a_message() {
 }
 
 #[test]
+fn others_find_a_listed_conversations_message_unless_it_hides_its_past() {
+    let list = || Op::List { conversation: "g".into() };
+    found_after(&[], &[list()], 2).assert_no_violations();
+    let hide = Op::HidePast { conversation: "g".into() };
+    assert_violation(&found_after(&[], &[list(), hide], 2), 15, "found hidden");
+}
+
+#[test]
 fn only_a_lagging_node_may_find_a_message_that_became_unreadable() {
     for (op, promise, anomaly) in [
         (remove_bob(), 15, "found outside"),

@@ -100,12 +100,14 @@ impl Member {
         let Session { shared, user, rng, .. } = &mut self.session;
         let mut others = shared.community.lock().present.clone();
         others.retain(|other| *other != user.name);
+        let all_groups = shared.community.lock().groups.clone();
         let mut generator = RequestGenerator {
             rng,
             client_id_counter: &mut self.client_id_counter,
             others: &others,
             groups: &self.groups,
             owned: &self.owned,
+            all_groups: &all_groups,
             sent: &self.sent,
             seen: &self.seen,
             threads: &self.threads,

@@ -6,7 +6,7 @@
 //! - Probes detect when a node accepts writes again.
 //! - Members issue every operation, while an operator limits their queues and deletes conversations and users.
 //! - An uploader stores files, and a streamer sends streamed replies.
-//! - Togglers try to make a request take effect twice.
+//! - Togglers try to make a request take effect twice, and rivals race for a version or an invitation.
 
 pub(crate) mod follower;
 mod idle;
@@ -15,6 +15,7 @@ pub(crate) mod member;
 pub(crate) mod operator;
 mod probe;
 mod requests;
+mod rivals;
 mod session;
 mod streamer;
 mod toggler;
@@ -67,6 +68,8 @@ pub(crate) struct Shared {
     pub(crate) community: Mutex<member::Community>,
     pub(crate) uploads: Mutex<uploader::Uploads>,
     pub(crate) tried: OperationCounts,
+    /// What clients have found wrong by themselves.
+    pub(crate) problems: Mutex<Vec<String>>,
     /// True from shortly before a fault until it has begun.
     pub(crate) is_fault_near: AtomicBool,
 }
@@ -143,6 +146,7 @@ impl Clients {
             community: Mutex::default(),
             uploads: Mutex::default(),
             tried: OperationCounts::default(),
+            problems: Mutex::default(),
             is_fault_near: AtomicBool::new(false),
         };
         shared.groups = make_groups(&shared).await?;
@@ -176,6 +180,9 @@ impl Clients {
             let toggler = toggler::run(shared.clone(), host.clone(), n, rng(900 + n));
             clients.tasks.push(tokio::spawn(toggler));
         }
+        clients.tasks.push(tokio::spawn(rivals::race_for_versions(shared.clone(), rng(993))));
+        clients.tasks.push(tokio::spawn(rivals::race_for_invitations(shared.clone(), rng(994))));
+        clients.tasks.push(tokio::spawn(operator::place_holds(shared.clone(), rng(995))));
         clients.tasks.push(tokio::spawn(streamer::run(shared.clone(), rng(996))));
         clients.tasks.push(tokio::spawn(uploader::run(shared.clone(), rng(997))));
         clients.tasks.push(tokio::spawn(operator::run(shared.clone(), rng(998))));

@@ -1,4 +1,4 @@
-//! Operator actions during the workload: limiting queues, and deleting conversations and short-lived users ("guests").
+//! Operator actions during the workload: limiting queues, placing holds, and deleting conversations and short-lived users ("guests").
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +53,24 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
             let op = Op::DeleteConversation { conversation: conversation.into() };
             let request = (Method::DELETE, path.as_str(), None);
             issue(&shared, &mut rng, tried::DELETE_CONVERSATION, op, request).await;
+        }
+    }
+}
+
+/// Keeps one conversation at a time under a legal hold, which must change nothing that its members see.
+pub(super) async fn place_holds(shared: Arc<Shared>, mut rng: StdRng) {
+    while pause(&shared, POLL).await {
+        let chosen = shared.community.lock().conversations.iter().choose(&mut rng).cloned();
+        let Some(conversation) = chosen else { continue };
+        let path = format!("/v1/holds/conversations/{conversation}");
+        let steps = [
+            (tried::PLACE_HOLD, Method::PUT, Some(json!({}))),
+            (tried::LIFT_HOLD, Method::DELETE, None),
+        ];
+        for (name, method, body) in steps {
+            let op = Op::Other { name: name.to_owned() };
+            issue(&shared, &mut rng, name, op, (method, &path, body)).await;
+            pause(&shared, Duration::from_millis(rng.random_range(1_000..4_000))).await;
         }
     }
 }

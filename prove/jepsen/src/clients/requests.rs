@@ -12,18 +12,19 @@ use roost_client::protocol::limits::{
     MAX_NAME_BYTES, MAX_REACTION_BYTES,
 };
 use roost_client::protocol::{
-    AddMembers, Arrange, Ban, ChangeConversation, CompactString, ConversationKind, Conversations,
-    CreateConversation, Edit, History, Leave, MarkRead, Members, Mute, OneConversation, Past, Pin,
-    Ping, Profile, QueryPresence, QueryProfiles, React, Reactions, Recall, Relations,
-    RemoveMembers, Request, RequestKind as Kind, Retention, Role, SendMessage, SetNotifications,
-    SetPush, SetRelation, SetRetention, SetRole, Target, Terms, Typing, Unread, build,
-    format_compact,
+    AddMembers, Allowed, Arrange, Ban, Browse, ChangeConversation, CompactString, ConversationKind,
+    Conversations, CreateConversation, Edit, History, Join, Joining, Leave, MarkRead, Members,
+    Mute, Notification, OneConversation, Past, Permission, Pin, Ping, Profile, QueryPresence,
+    QueryProfiles, QueryQuietHours, QuietHours, React, Reactions, Readers, Recall, Relations,
+    RemoveMembers, Report, Request, RequestKind as Kind, Retention, Role, SendMessage,
+    SetNotifications, SetPush, SetRelation, SetRetention, SetRole, Signal, Switch, Target, Terms,
+    Typing, Unread, build, format_compact,
 };
 use roost_storage::messages::MAX_TTL_MS;
 use roost_storage::reactions::MAX_REACTIONS;
 
 /// The operations that members pick at random, with their weights.
-const WEIGHTS: [(Kind, u32); 31] = [
+const WEIGHTS: [(Kind, u32); 39] = [
     (Kind::Send, 70),
     (Kind::Edit, 12),
     (Kind::Recall, 6),
@@ -35,7 +36,7 @@ const WEIGHTS: [(Kind, u32); 31] = [
     (Kind::RemoveMembers, 2),
     (Kind::Leave, 1),
     (Kind::SetRetention, 3),
-    (Kind::ChangeConversation, 2),
+    (Kind::ChangeConversation, 4),
     (Kind::SetRole, 2),
     (Kind::Mute, 2),
     (Kind::Ban, 2),
@@ -55,6 +56,14 @@ const WEIGHTS: [(Kind, u32); 31] = [
     (Kind::Typing, 1),
     (Kind::Presence, 1),
     (Kind::Ping, 1),
+    (Kind::Join, 3),
+    (Kind::Browse, 1),
+    (Kind::Report, 1),
+    (Kind::Signal, 1),
+    (Kind::Readers, 1),
+    (Kind::Notification, 1),
+    (Kind::SetQuietHours, 1),
+    (Kind::QuietHours, 1),
 ];
 
 /// The length of a burst of short messages with maximum-size `data`: enough to overflow a storage segment.
@@ -74,6 +83,8 @@ pub(super) struct RequestGenerator<'a> {
     pub(super) groups: &'a [CompactString],
     /// Those that it created.
     pub(super) owned: &'a [CompactString],
+    /// Those of all members, which it may try to join.
+    pub(super) all_groups: &'a [CompactString],
     /// The member's latest sent and received messages.
     pub(super) sent: &'a [MessageRef],
     pub(super) seen: &'a [MessageRef],
@@ -136,6 +147,16 @@ impl RequestGenerator<'_> {
             Kind::Profiles => Request::Profiles(build!(QueryProfiles { users: self.users(3) })),
             Kind::Presence => Request::Presence(build!(QueryPresence { users: self.users(3) })),
             Kind::Unread => Request::Unread(Unread::default()),
+            Kind::Browse => Request::Browse(Browse::default()),
+            Kind::Join => Request::Join(build!(Join {
+                conversation: self.all_groups.choose(self.rng)?.clone()
+            })),
+            Kind::QuietHours => Request::QuietHours(QueryQuietHours::default()),
+            Kind::SetQuietHours => Request::SetQuietHours(build!(QuietHours {
+                from_minute: Some(self.rng.random_range(0..720)),
+                to_minute: Some(self.rng.random_range(720..1_440)),
+                time_zone: Some("Europe/Berlin".into())
+            })),
             Kind::Ping => Request::Ping(Ping::default()),
             _ => return None,
         })
@@ -190,6 +211,14 @@ impl RequestGenerator<'_> {
                 Request::SetNotifications(build!(SetNotifications { conversation, on }))
             }
             Kind::Conversation => Request::Conversation(build!(OneConversation { conversation })),
+            Kind::Readers => Request::Readers(build!(Readers { conversation, seq })),
+            Kind::Notification => Request::Notification(build!(Notification { conversation, seq })),
+            Kind::Signal => Request::Signal(build!(Signal { conversation, kind: "wave".into() })),
+            Kind::Report => Request::Report(build!(Report {
+                conversation: Some(conversation),
+                seq: Some(seq),
+                reason: "spam".into()
+            })),
             Kind::Typing => Request::Typing(build!(Typing { conversation })),
             _ => return None,
         })
@@ -217,7 +246,7 @@ impl RequestGenerator<'_> {
                 conversation,
                 name: Some(self.text(MAX_NAME_BYTES)),
                 data: Some(self.data()),
-                terms: build!(Terms { history: Past::ALL.choose(self.rng).copied() })
+                terms: self.terms()?
             })),
             Kind::SetRole => {
                 let role = *Role::ALL.choose(self.rng)?;
@@ -304,6 +333,21 @@ impl RequestGenerator<'_> {
         Some((0..MAX_REACTIONS).map(react).map(Request::React).collect())
     }
 
+    /// Hides or shows the past, or else opens or closes the conversation. Also changes one permission.
+    fn terms(&mut self) -> Option<Terms> {
+        let mut terms = Terms::default();
+        if self.rng.random() {
+            terms.history = Past::ALL.choose(self.rng).copied();
+        } else {
+            let is_open = self.rng.random_bool(0.7);
+            terms.join = Some(if is_open { Joining::Anyone } else { Joining::Added });
+            terms.set_switch(Switch::Listed, Some(is_open));
+        }
+        let allowed = if self.rng.random() { Allowed::Members } else { Allowed::Admins };
+        terms.set(*Permission::ALL.choose(self.rng)?, Some(allowed));
+        Some(terms)
+    }
+
     fn retention(&mut self) -> Retention {
         match self.rng.random_range(0..8) {
             0..3 => Retention::UntilDelivered,
@@ -365,21 +409,13 @@ mod tests {
     use super::*;
 
     /// The operations that members do not draw, and why.
-    const LEFT_OUT: [(Kind, &str); 14] = [
+    const LEFT_OUT: [(Kind, &str); 6] = [
         (Kind::Connect, "every session begins with it"),
         (Kind::Pull, "writers and members follow their queues"),
         (Kind::Ack, "listeners and members acknowledge what they got"),
         (Kind::Search, "members search between these requests"),
         (Kind::Append, "the streamer sends it"),
         (Kind::Partial, "listeners send it"),
-        (Kind::Join, "the simulation covers it"),
-        (Kind::Report, "the simulation covers it"),
-        (Kind::Signal, "the simulation covers it"),
-        (Kind::Readers, "the simulation covers it"),
-        (Kind::Browse, "the simulation covers it"),
-        (Kind::Notification, "the simulation covers it"),
-        (Kind::SetQuietHours, "the simulation covers it"),
-        (Kind::QuietHours, "the simulation covers it"),
     ];
 
     fn generated() -> Vec<Request> {
@@ -390,6 +426,7 @@ mod tests {
             others: &["m1".into(), "m2".into()],
             groups: &groups,
             owned: &groups,
+            all_groups: &groups,
             sent: &messages,
             seen: &messages,
             threads: &messages,

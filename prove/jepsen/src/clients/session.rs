@@ -1,6 +1,7 @@
 //! A sequential client that fails over between nodes, and records every call in the history.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use rand::RngExt as _;
 use rand::rngs::StdRng;
@@ -9,12 +10,16 @@ use roost_client::protocol::{
     Ack, History, Item, Pull, Request, RequestKind, Response, SendMessage, Target, build,
 };
 use roost_client::{ClientError, Connection, Pushes, Requests as _, Transport};
+use tokio::time::{Instant, sleep};
 
 use super::{Shared, User, any_transport};
 use crate::tried;
 
 /// Maximum items per page.
 const PAGE: u32 = 100;
+/// How long a request is retried, and the pause between two attempts.
+const RETRY_FOR: Duration = Duration::from_secs(60);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// A client's state.
 pub(crate) struct Session {
@@ -108,7 +113,14 @@ impl Session {
         let Some(connection) = self.connection.clone() else {
             return Err(ClientError::Invalid("no connection".into()));
         };
-        let op = Op::of(&self.user.name, &self.device, &request);
+        let user = self.user.name.clone();
+        let op = match &request {
+            Request::Join(join) => {
+                let (conversation, members) = (join.conversation.to_string(), vec![user.clone()]);
+                Op::AddMembers { user, conversation, members }
+            }
+            other => Op::of(&user, &self.device, other),
+        };
         let names = tried::names(&request);
         let ticket = self.shared.recorder.invoke(self.process, self.node, op);
         let result = Box::pin(connection.execute(request)).await;
@@ -137,6 +149,21 @@ impl Session {
             }
         }
         result
+    }
+
+    /// Retries a request at any node until it succeeds or is refused, even after the workload stops.
+    pub(crate) async fn call_with_retries(&mut self, request: Request) -> Option<Response> {
+        let deadline = Instant::now() + RETRY_FOR;
+        while Instant::now() < deadline {
+            if self.connect_anywhere().await {
+                match self.call(request.clone()).await {
+                    Err(_) if self.connection.is_none() => {}
+                    result => return result.ok(),
+                }
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        None
     }
 
     /// Sends a message.

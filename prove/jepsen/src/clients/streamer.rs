@@ -8,7 +8,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use roost_client::protocol::{
     Append, Body, Edit, Request, Response, SendMessage, Sent, Target, build,
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::session::Session;
 use super::{Shared, listener};
@@ -22,8 +22,6 @@ const PROCESS: u64 = 80_000;
 const CHUNK_BYTES: usize = 8;
 /// One of this many replies is abandoned.
 const ABANDON_EVERY: u64 = 8;
-/// How long a request is retried.
-const RETRY_FOR: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
 
 pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
@@ -50,7 +48,7 @@ async fn stream_replies(mut session: Session) {
             body: Body::from(&text[..CHUNK_BYTES]),
             streaming: true
         }));
-        let Some(Response::Sent(sent)) = call_with_retries(&mut session, start).await else {
+        let Some(Response::Sent(sent)) = session.call_with_retries(start).await else {
             continue;
         };
         // The last chunk comes only with the whole text.
@@ -64,12 +62,12 @@ async fn stream_replies(mut session: Session) {
         if number % ABANDON_EVERY == 1 {
             abandoned.push(final_edit);
         } else {
-            call_with_retries(&mut session, final_edit).await;
+            session.call_with_retries(final_edit).await;
         }
     }
     // Finish abandoned replies, so that no interruption changes a queue during the final read.
     for final_edit in abandoned {
-        if call_with_retries(&mut session, final_edit).await.is_none() {
+        if session.call_with_retries(final_edit).await.is_none() {
             return;
         }
     }
@@ -99,19 +97,4 @@ async fn append(session: &mut Session, sent: &Sent, text: &str) {
             _ => return,
         }
     }
-}
-
-/// Retries a request at any node until it succeeds or is refused, even after the workload stops.
-async fn call_with_retries(session: &mut Session, request: Request) -> Option<Response> {
-    let deadline = Instant::now() + RETRY_FOR;
-    while Instant::now() < deadline {
-        if session.connect_anywhere().await {
-            match session.call(request.clone()).await {
-                Err(_) if session.connection.is_none() => {}
-                result => return result.ok(),
-            }
-        }
-        sleep(POLL).await;
-    }
-    None
 }

@@ -109,7 +109,7 @@ impl Cluster {
     }
 
     /// Creates an invitation for a new node.
-    async fn invite(&self, inviter: u64) -> anyhow::Result<String> {
+    pub(super) async fn invite(&self, inviter: u64) -> anyhow::Result<String> {
         // A node that has joined has keys of its own.
         let node_keys = Some(self.data(inviter).join("keys")).filter(|keys| keys.exists());
         let (roost, keys) = (self.binary.display(), node_keys.unwrap_or_else(|| self.keys()));
@@ -121,13 +121,13 @@ impl Cluster {
         invitation.map(str::to_owned).context("an invitation is a command")
     }
 
-    fn has_joined(&self, node: u64) -> bool {
+    pub(super) fn has_joined(&self, node: u64) -> bool {
         let output = fs::read_to_string(self.data(node).join("joined.toml"));
         output.is_ok_and(|output| !output.contains("invitation"))
     }
 
     /// Empties a node's data folder, which may be a mount point.
-    fn wipe_data(&self, node: u64) -> anyhow::Result<()> {
+    pub(super) fn wipe_data(&self, node: u64) -> anyhow::Result<()> {
         for entry in fs::read_dir(self.data(node))? {
             let path = entry?.path();
             if path.is_dir() { fs::remove_dir_all(path)? } else { fs::remove_file(path)? }
