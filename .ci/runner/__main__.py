@@ -85,7 +85,7 @@ def _name_failures(rows: list[Row], cache: Cache) -> None:
 def _list(rows: list[Row], cache: Cache) -> None:
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # As in `--list | head`.
     for row in rows:
-        print(f"{row.tier:8}{row.name:34}{_last_result(row, cache)}")
+        print(f"{row.tier:8}{row.name:38}{_last_result(row, cache)}")
     _name_failures(rows, cache)
 
 

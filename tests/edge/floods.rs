@@ -193,6 +193,7 @@ async fn no_flood_of_an_operation_refuses_a_quiet_user_or_passes_the_bounds() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes minutes: left to the nightly run"]
 async fn notes_to_self_fill_no_more_of_the_disk_than_a_days_allowance() {
     let mut world = World::new().await;
     // Without these, the flood would take minutes to get there.

@@ -46,6 +46,7 @@ struct TracePrefix {
 }
 
 #[test]
+#[ignore = "takes minutes: left to the nightly run"]
 fn a_synthetic_trace_arrives_whole_while_nodes_are_killed() {
     let shape = Shape { days: 6, messages_per_day: 1_500, users: 60 };
     let speed = format!("--speed={}", trace::MINUTES * 60 / MIN_DURATION_S);

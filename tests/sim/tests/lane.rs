@@ -61,6 +61,7 @@ fn a_hub_and_two_sites_break_no_promise() {
 }
 
 #[test]
+#[ignore = "takes minutes: left to the nightly run"]
 fn every_command_and_operation_is_carried_out_under_faults() {
     assert_passed(&sim(&["1", "--seeds", COVERING_SEEDS, "--jobs", JOBS, "--until-covered"]));
 }
