@@ -69,7 +69,10 @@ fn check_state(timeline: &Timeline<'_>, shown: &Shown, found: &mut Findings) {
 fn possible<T: Copy>(timeline: &Timeline<'_>, initial: T, changes: &[(&Write, T)]) -> Vec<T> {
     let mut certain: Vec<&Write> = changes.iter().map(|(write, _)| *write).collect();
     certain.retain(|it| timeline.is_certain(it) && !timeline.precedes_a_restore(it));
-    let stands = |write: &Write| !certain.iter().any(|later| timeline.is_ordered(write, later));
+    // A restored place may take the opposite of a reaction that it has lost for no change, and then sends nothing.
+    let may_return = |it: &Write| matches!(it.act, Act::React { .. }) && timeline.may_be_lost(it);
+    let is_replaced = |it: &Write| certain.iter().any(|later| timeline.is_ordered(it, later));
+    let stands = |write: &Write| may_return(write) || !is_replaced(write);
     let standing = changes.iter().filter(|(write, _)| stands(write)).map(|(_, value)| *value);
     standing.chain(certain.is_empty().then_some(initial)).collect()
 }

@@ -132,6 +132,22 @@ fn the_last_change_to_reach_the_hub_wins() {
 }
 
 #[test]
+fn only_a_reaction_that_its_site_has_lost_outlasts_its_removal_there() {
+    let removed = |restore: Period| {
+        broken(|it| {
+            for (on, from_us) in [(true, 200), (false, 300)] {
+                let act = Act::React { reaction: "a".to_owned(), on };
+                it.writes.push(write(SHIP, "crew", 2, act, from_us));
+            }
+            everywhere(it, |messages| messages[1].reactions.extend(["a".to_owned()]));
+            it.restores.push(restore);
+        })
+    };
+    assert!(removed(period(SHIP, 150, 250)).is_empty());
+    assert_eq!(removed(period(SHIP, 210, 250)), [3]);
+}
+
+#[test]
 fn copies_agree_apart_from_what_a_restored_hub_has_lost() {
     assert_eq!(broken(|it| crew(it, SHIP)[0].text.version = 0), [4]);
     assert_eq!(broken(|it| crew(it, SHIP)[1].thread = Some(1)), [4]);
