@@ -43,11 +43,15 @@ pub enum Known {
     CaughtUp(u64, Moment),
 }
 
-fn commands(link: &Link, items: impl IntoIterator<Item = Item>) -> Vec<Command> {
-    (link.step..)
-        .zip(items)
-        .map(|(step, item)| Command::FromHub { step, item: Box::new(item) })
-        .collect()
+/// The commands that apply these items, and the link's step after them.
+fn commands(link: &Link, items: Vec<Item>) -> (Vec<Command>, u64) {
+    let (mut commands, mut next) = (Vec::new(), link.step);
+    for item in items {
+        let step = next;
+        next = item.step_after(step);
+        commands.push(Command::FromHub { step, item: Box::new(item) });
+    }
+    (commands, next)
 }
 
 /// Whether the hub may still await a file. A drop would delete that.
@@ -98,7 +102,7 @@ pub fn step(
         asks.push(ask);
     }
     if !drops.is_empty() {
-        return Ok(Some(Step::Apply(commands(&link, drops))));
+        return Ok(Some(Step::Apply(commands(&link, drops).0)));
     }
     let unconfirmed = link.written.count - link.confirmed.count;
     let settled = caught_up.filter(|_| unconfirmed == 0 && asks.is_empty());
@@ -197,9 +201,9 @@ pub fn receive(
     if trouble != link.trouble || now_ms.abs_diff(link.contact_ms) >= interval_ms {
         items.insert(0, Item::Contact(trouble));
     }
-    let step = link.step + items.len() as u64;
+    let (commands, step) = commands(&link, items);
     let known = caught_up.map_or(Known::Answered, |moment| Known::CaughtUp(step, moment));
-    Ok((commands(&link, items), known))
+    Ok((commands, known))
 }
 
 fn is_about_access(item: &Item) -> bool {

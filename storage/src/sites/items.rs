@@ -380,6 +380,12 @@ pub enum Item {
 }
 
 impl Item {
+    /// The link's step once this item is applied. A count would not do: of two answers to the same state, the longer
+    /// one's last items would fit behind the other's.
+    pub fn step_after(&self, step: u64) -> u64 {
+        xxhash_rust::xxh3::xxh3_64_with_seed(&crate::codec::encode(self), step)
+    }
+
     /// The conversation that it is about.
     pub fn conversation(&self) -> Option<&ConversationId> {
         match self {

@@ -24,7 +24,7 @@ pub struct Link {
     pub key: Secret,
     /// How long the link may be down without a warning, in milliseconds.
     pub warn_after_ms: u64,
-    /// Counts the applied items, so that those of an outdated answer are rejected.
+    /// A [hash](Item::step_after) of the applied items, so that all of an outdated answer are rejected.
     pub step: u64,
     /// The position before the oldest record of the outbox.
     pub trimmed: Position,
@@ -103,7 +103,7 @@ pub(crate) fn join(tx: &mut Tx<'_>, new: Link) -> Result<Reply, Refusal> {
         Some(old) => {
             require(old.name == new.name, &format!("this cluster is the site {}", old.name))?;
             let Link { url, key, warn_after_ms, .. } = new;
-            let (step, replays_to) = (old.step + 1, old.confirmed.count);
+            let (step, replays_to) = (old.step.wrapping_add(1), old.confirmed.count);
             Link { url, key, warn_after_ms, step, replays_to, cursor: None, trouble: None, ..old }
         }
         None => {
@@ -127,7 +127,7 @@ pub(crate) fn join(tx: &mut Tx<'_>, new: Link) -> Result<Reply, Refusal> {
 /// Applies the link's next item. It checks no permission.
 pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Refusal> {
     let mut link = load(tx)?;
-    let place = link.name.clone();
+    let (place, next_step) = (link.name.clone(), item.step_after(step));
     match item {
         // A download asks at any node, and must not outdate the answer that is on its way.
         Item::Fetch(file, holder) => {
@@ -205,7 +205,7 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
             refusals::trim(tx)?;
         }
     }
-    link.step += 1;
+    link.step = next_step;
     put(tx, &link)?;
     Ok(Reply::Done)
 }

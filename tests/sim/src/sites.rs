@@ -176,12 +176,11 @@ impl Company {
                 return format!("{} has not joined\n", place.name);
             };
             format!(
-                "{}: {} of {} requests confirmed, {} refused; {} items applied, to event {:?}; wants {:?}\n",
+                "{}: {} of {} requests confirmed, {} refused; it is at event {:?}; wants {:?}\n",
                 place.name,
                 link.confirmed.count,
                 link.written.count,
                 place.view(|view| view.refused_writes(0)).len(),
-                link.step,
                 link.cursor,
                 place.view(|view| view.wants(3)),
             )

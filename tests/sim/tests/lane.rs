@@ -58,6 +58,8 @@ fn a_hub_and_two_sites_break_no_promise() {
     assert_passed(&sim(&["8045", "--sites"]));
     // An unsent edit, and then a recall that does not take effect at the hub.
     assert_passed(&sim(&["145000512", "--sites"]));
+    // Two answers to one call, and the end of the longer one was applied behind the other.
+    assert_passed(&sim(&["157100922", "--sites"]));
 }
 
 #[test]

@@ -87,7 +87,7 @@ impl World {
     }
 
     /// The hub's part. `None` if it fails midway.
-    fn serve(
+    pub(crate) fn serve(
         &mut self,
         site: usize,
         sent: &Outgoing,

@@ -1,6 +1,8 @@
 //! Conversations that start at several places, and what comes with one when it arrives.
 
 use roost_exchange::hub::{HISTORY_MESSAGES, estimate};
+use roost_storage::codec;
+use roost_storage::command::Command;
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::messages::{Extras, Message, Target};
 use roost_storage::sites::SiteChange;
@@ -182,12 +184,14 @@ fn people_who_join_a_conversation_together_need_one_fill() {
         let id = world.group(HUB, "fay", &[]);
         world.say(HUB, "fay", &id, "earlier");
         world.settle();
-        let before = world.link(0).step;
+        let before = world.sites[0].node.log.len();
         world.add(&id, people.iter().copied().map(user).collect());
         world.converge();
         assert_eq!(world.texts(SHIP, &id), ["earlier"]);
         assert_eq!(world.node(SHIP).view(|view| view.member_count(&id)), people.len() + 1);
-        world.link(0).step - before
+        let batches =
+            world.sites[0].node.log[before..].iter().map(|it| codec::decode_batch(it).unwrap());
+        batches.filter(|it| matches!(it.commands[..], [Command::FromHub { .. }])).count()
     };
     // The profiles and read positions of the two others come too.
     assert!(entries(&["ann", "bob", "cat"]) <= entries(&["ann"]) + 4);

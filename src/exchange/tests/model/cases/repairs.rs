@@ -1,5 +1,6 @@
 //! Long absences, and places that are reinstalled, cloned, restored, revoked or forgotten.
 
+use roost_exchange::site::{self, Step};
 use roost_storage::command::{Command, Rejection};
 use roost_storage::messages::Revision;
 use roost_storage::model::UserId;
@@ -8,7 +9,7 @@ use roost_storage::users::AccessChange;
 
 use super::{HUB, MINE, SHIP, crew};
 use crate::node::Node;
-use crate::world::user;
+use crate::world::{World, user};
 
 #[test]
 fn a_site_that_was_away_longer_than_the_feed_sends_and_then_fills_again() {
@@ -155,4 +156,26 @@ fn a_hub_that_has_forgotten_its_last_site_is_alone_and_refuses_its_data() {
     let join = |position| SiteChange::Join { invitation, key: [2; 32], position };
     assert!(matches!(world.change_site(0, join(position)), Err(Rejection::BadRequest(_))));
     world.change_site(0, join(None)).unwrap();
+}
+
+/// An old leader's commands may still commit while the new one commits its own.
+#[test]
+fn nothing_of_a_second_answer_to_the_same_call_is_applied() {
+    let (mut world, id) = crew();
+    let answer_after = |world: &mut World, texts: &[&str]| {
+        texts.iter().for_each(|text| _ = world.say(HUB, "fay", &id, text));
+        let node = &world.sites[0].node;
+        let step = node.view(|view| site::step(view, Default::default(), node.now_ms));
+        let Some(Step::Call(sent)) = step else { panic!("no call: {step:?}") };
+        let answer = world.serve(0, &sent, sent.call.clone(), false).unwrap();
+        let node = &world.sites[0].node;
+        node.view(|view| site::receive(view, &sent, answer, node.now_ms)).0
+    };
+    let first = answer_after(&mut world, &["a"]);
+    let second = answer_after(&mut world, &["b", "c"]);
+    assert!(first.len() < second.len());
+    first.into_iter().for_each(|command| world.node(SHIP).must(command));
+    assert!(second.into_iter().all(|command| world.node(SHIP).run(command).is_err()));
+    world.converge();
+    world.assert_everywhere(&id, &["a", "b", "c"]);
 }
