@@ -34,12 +34,16 @@ pub(crate) fn write(result: &RoundResult<'_>, faults: &[Fault]) -> String {
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>Roost: {verdict}</title>\n<style>body{{font:16px/1.5 \
          system-ui,sans-serif;max-width:52rem;margin:2rem auto;padding:0 1rem}}h1{{color:{colour}}}td,th{{text-align:left;\
-         padding:.15rem 1rem .15rem 0}}pre{{overflow:auto;background:#8881;padding:1rem}}</style>\n<h1>{verdict}</h1>\n<p>{} nodes \
+         padding:.15rem 1rem .15rem 0}}pre{{white-space:pre-wrap;background:#8881;padding:1rem}}</style>\n<h1>{verdict}</h1>\n<p>{} nodes \
          of this machine and their clients, through {} faults in {} s, with seed {seed}. What clients were told was held against all \
          that every node has at the end.</p>\n",
         options.nodes * (1 + options.sites),
         faults.len(),
-        options.time.as_secs(),
+        faults
+            .iter()
+            .filter_map(|it| it.ended_ns)
+            .max()
+            .map_or(options.time.as_secs(), |ns| ns / 1_000_000_000),
     );
     // Writing to a string cannot fail.
     if !problems.is_empty() {
@@ -67,8 +71,8 @@ pub(crate) fn write(result: &RoundResult<'_>, faults: &[Fault]) -> String {
     }
     let _ = writeln!(
         page,
-        "<h2>Report</h2>\n<pre>{}</pre>\n<p>The same faults again: <code>--seed {seed}</code>. When each one meets which call, the machine \
-         decides. Beside this page lie the history of all calls and the nodes' logs.</p></html>",
+        "<h2>Report</h2>\n<pre>{}</pre>\n<p>The same faults again: <code>--seed {seed}</code>. The seed does not fix their timing \
+         against the calls. Beside this page lie the history of all calls and the nodes' logs.</p></html>",
         escape(text)
     );
     page

@@ -118,14 +118,18 @@ pub(crate) async fn run_round(
     (folder, out): (&Path, &Path),
     links: &Arc<Links>,
 ) -> anyhow::Result<bool> {
-    let Options { sites, nodes, .. } = options;
-    print_line(&format!("round with seed {seed}: a hub and {sites} sites, of {nodes} nodes each"));
+    print_line(&title(options, seed));
     let company = Company::start(options, folder, links).await?;
     let outcome = Box::pin(run_episodes(options, seed, &company, out)).await;
     for place in company.places() {
         keep_evidence(&place.cluster, out, !matches!(outcome, Ok(true))).await?;
     }
     outcome
+}
+
+fn title(Options { sites, nodes, .. }: &Options, seed: u64) -> String {
+    let names = SITE_NAMES[..*sites as usize].join(", ");
+    format!("round with seed {seed}: a hub and its sites ({names}), of {nodes} nodes each")
 }
 
 async fn run_episodes(
@@ -138,7 +142,8 @@ async fn run_episodes(
     let count =
         (options.time.div_duration_f64(MAX_EPISODE).ceil() as u32).max(Theme::ALL.len() as u32);
     let (time, mut rng) = ((options.time / count).max(MIN_EPISODE), StdRng::seed_from_u64(seed));
-    let (mut text, mut problems, mut succeeded) = (String::new(), Vec::new(), BTreeMap::new());
+    let mut text = format!("{}\n", title(options, seed));
+    let (mut problems, mut succeeded) = (Vec::new(), BTreeMap::new());
     for (number, theme) in (1..=count).zip(Theme::ALL.into_iter().cycle()) {
         let scene = Scene::set_up(company, number, theme).await?;
         Box::pin(faults::play(&scene, time, &mut rng)).await?;
@@ -164,8 +169,11 @@ async fn run_episodes(
     let tried = succeeded.iter().map(|(name, count)| format!("{name} ({count})"));
     let tried = tried.collect::<Vec<_>>().join("; ");
     let untried = format!("Not tried: {}", NOT_TRIED.join("; "));
+    let verdict =
+        if passed { "promises 2 to 8 for sites were kept" } else { "a promise was broken" };
+    let listed = lines("", &problems);
     let summary =
-        format!("Operations that succeeded: {tried}\n{untried}\n{}", lines("", &problems));
+        format!("Operations that succeeded: {tried}\n{untried}\n{listed}verdict: {verdict}\n");
     fs::write(out.join("report.txt"), format!("{text}{summary}"))?;
     print_line(&summary);
     let gaps = [Gap { title: "At a site", names: NOT_TRIED.map(str::to_owned).into() }];

@@ -32,7 +32,7 @@ pub struct Prove {
     /// The number of nodes of each cluster
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(3..=9))]
     nodes: u64,
-    /// Run a hub with this many sites
+    /// Run a hub with this many sites, from 1 to 4
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=4))]
     sites: Option<u64>,
     /// The random seed; use the one from an earlier report to repeat its faults

@@ -217,7 +217,7 @@ async fn restore(scene: &Scene<'_>, place: &Place, time: Duration) -> anyhow::Re
     let span = Span { from_us, to_us: company.now_us() };
     drop(history);
     scene.episode.lock().restores.push(Period { place: place.name.to_owned(), span });
-    let name = format!("{} loses this time in a restore", place.name);
+    let name = format!("a backup of {}, until it is restored from that", place.name);
     company.record_fault(name, place.cluster.numbers(), from_us);
     sleep(time / 5).await;
     // A link may be cut now, and the end of the episode acts again.
