@@ -120,6 +120,11 @@ impl ReadCache {
         Self { bytes, tables: RwLock::new(Tables::with_capacity(bytes)), epoch: RwLock::default() }
     }
 
+    /// About how many small records stay from their arrival until they are used.
+    pub(super) fn prefetch_capacity(&self) -> usize {
+        ((self.bytes / 4 * 3) as f64 * (1.0 - REUSED_SHARE)) as usize / (2 * ENTRY_BYTES)
+    }
+
     pub(super) fn epoch(&self) -> Epoch {
         *self.epoch.read()
     }

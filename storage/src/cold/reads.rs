@@ -59,6 +59,11 @@ impl Cold {
         Ok(pairs.into_iter().map(|(stored, value)| (key::bare(&stored).to_vec(), value)).collect())
     }
 
+    /// About how many reads can be made ahead of their use.
+    pub(crate) fn prefetch_capacity(&self) -> usize {
+        self.cache.prefetch_capacity()
+    }
+
     /// Makes a read, and caches its result.
     pub(crate) fn prefetch(&self, read: &Read) -> Result<(), Fault> {
         let epoch = self.cache.epoch();

@@ -13,16 +13,18 @@ use crate::command::{Batch, Command};
 use crate::model::LogPosition;
 use crate::{Fault, codec};
 
-/// Later entries are left out once a dry run lacks about this many records, so that the cache keeps them until they are used.
-const MAX_READS: usize = 20_000;
-
 /// A read from the disk that [`Store::prefetch`] makes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ColdRead(Read);
 
-/// Entries that are about to be applied, in order, and whether each of their commands may still lack a read.
+/// Entries that are about to be applied.
 #[derive(Debug)]
-pub struct Upcoming(Vec<(Batch, Vec<bool>)>);
+pub struct Upcoming {
+    /// In order, with whether each of their commands may still lack a read.
+    entries: Vec<(Batch, Vec<bool>)>,
+    /// The reads that all rounds have listed.
+    listed: usize,
+}
 
 impl Upcoming {
     /// Skips entries that do not decode, which `apply` reports.
@@ -35,7 +37,7 @@ impl Upcoming {
             let open = vec![true; batch.commands.len()];
             (batch, open)
         };
-        Self(batches.map(all_open).collect())
+        Self { entries: batches.map(all_open).collect(), listed: 0 }
     }
 }
 
@@ -69,22 +71,30 @@ impl Store {
     }
 
     /// The next reads that these entries need. It skips the commands that needed none before. Waits for an entry that is being applied.
-    pub fn reads_for(&self, entries: &mut Upcoming) -> Vec<ColdRead> {
+    ///
+    /// Entries after the first are given up once their reads would push the earlier ones out of the cache.
+    pub fn reads_for(&self, upcoming: &mut Upcoming) -> Vec<ColdRead> {
         let mut ledger = self.applier.lock();
         let mut tx = self.begin(&mut ledger);
-        let mut reads = Vec::new();
-        for (batch, open) in &mut entries.0 {
-            if reads.len() < MAX_READS {
-                reads.append(&mut lacking(&mut tx, batch, &mut |index, look_up| {
-                    let before = count_lacking();
-                    if open[index] {
-                        look_up();
-                    }
-                    open[index] = count_lacking() > before;
-                }));
+        let space = self.cold.prefetch_capacity().saturating_sub(upcoming.listed);
+        let (mut reads, mut kept) = (Vec::new(), 0);
+        for (batch, open) in &mut upcoming.entries {
+            if kept > 0 && reads.len() >= space {
+                break;
             }
+            kept += 1;
+            reads.append(&mut lacking(&mut tx, batch, &mut |index, look_up| {
+                let before = count_lacking();
+                if open[index] {
+                    look_up();
+                }
+                open[index] = count_lacking() > before;
+            }));
         }
-        distinct(reads)
+        upcoming.entries.truncate(kept);
+        let reads = distinct(reads);
+        upcoming.listed += reads.len();
+        reads
     }
 
     /// The reads that [`View::fan_out`] needs for these commands.

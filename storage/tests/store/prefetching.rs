@@ -5,7 +5,7 @@ use std::sync::Arc;
 use roost_storage::command::{Actor, Batch, Command};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::members::MAX_MEMBERS_PER_COMMAND;
-use roost_storage::store::{Payload, Upcoming};
+use roost_storage::store::{Payload, StoreOptions, Upcoming};
 use roost_storage::streams::STREAM_MEMBERS;
 use roost_storage::{codec, version};
 
@@ -54,4 +54,37 @@ fn wake_group_of(members: usize) {
         assert_eq!(store.cold_reads().missed, 0);
         assert_eq!(store.digest(), unprepared.store.digest());
     }
+}
+
+#[test]
+fn a_backlog_that_needs_more_than_a_small_cache_holds_is_not_read_again_and_again() {
+    let options = StoreOptions { dirty_bytes: 4 << 20, ..options() };
+    let mut node = Node::with(Arc::new(MemoryEngine::new()), options);
+    node.run(activate_version(version::NEWEST)).unwrap();
+    let mut first_send = |n| {
+        let id = node.group("alice", &[&format!("member-{n}")]);
+        send("alice", &id, &format!("send-{n}"), "hi")
+    };
+    let sends = Vec::from_iter((0..1_000).map(&mut first_send));
+    let encode = |it: &[Command]| codec::encode_batch(&Batch { at_ms: 1, commands: it.to_vec() });
+    let entries = Vec::from_iter(sends.chunks(20).map(|it| encode(it).unwrap()));
+    node.store.checkpoint().unwrap();
+    let reads_with = |lookahead: usize| {
+        let copy = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
+        let (store, mut position) = (&copy.store, node.next());
+        for (index, entry) in entries.iter().enumerate() {
+            if store.apply_from_memory(position, Payload::Batch(entry)).unwrap().is_none() {
+                let later = entries[index..].iter().take(lookahead);
+                let mut upcoming = Upcoming::of(later.map(|it| Payload::Batch(it)));
+                for _ in 0..6 {
+                    store.reads_for(&mut upcoming).iter().for_each(|read| store.prefetch(read));
+                }
+                store.apply(position, Payload::Batch(entry)).unwrap();
+            }
+            position.index += 1;
+        }
+        store.cold_reads().prefetched + store.cold_reads().missed
+    };
+    let (alone, ahead) = (reads_with(1), reads_with(usize::MAX));
+    assert!(ahead <= alone + alone / 4, "{ahead} reads, where {alone} are needed");
 }
