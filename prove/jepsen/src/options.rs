@@ -59,6 +59,7 @@ pub(crate) struct Options {
     pub(crate) replicas: u64,
     /// Run a hub and this many sites, each of `--nodes`, through faults of their own
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=4))]
+    #[arg(conflicts_with_all = ["faults", "all", "except", "together"])]
     pub(crate) sites: u64,
     /// How long faults are made, for each round
     #[arg(long, default_value = "60s", value_parser = humantime::parse_duration)]

@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
+use roost_checker::history::Fault;
 use roost_checker::{Verdict, check, svg};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -71,8 +72,8 @@ async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
             0 => Box::pin(run_round(options, seed, (&folder, &out), &links)).await,
             _ => Box::pin(sites::run_round(options, seed, (&folder, &out), &links)).await,
         };
-        fs::remove_dir_all(&folder)?;
         all_passed &= passed?;
+        fs::remove_dir_all(&folder)?;
     }
     Ok(all_passed)
 }
@@ -167,8 +168,6 @@ async fn run_workload(
     let untried = gaps.iter().map(|gap| format!("{}: {}", gap.title, gap.names.join("; ")));
     let (tried, untried) = (shared.tried.successes(), lines("", &untried.collect::<Vec<_>>()));
     let summary = format!("Operations that succeeded: {tried}\n{untried}{text}");
-    fs::write(out.join("report.txt"), &summary)?;
-    print_line(&summary);
     let round_result = RoundResult {
         options,
         seed,
@@ -178,13 +177,23 @@ async fn run_workload(
         gaps: &gaps,
         text: &text,
     };
-    let page = page::write(&round_result, &history.faults());
-    fs::write(out.join("report.html"), page)?;
-    if !passed {
-        print_line(&format!("NOT SOUND, seed {seed}; see {}", out.display()));
-    }
+    conclude(&round_result, ("", &summary), &history.faults(), out)
+}
 
-    Ok(passed)
+/// Prints a round's summary, and writes its reports, which begin with what was printed earlier. Returns whether it passed.
+pub(crate) fn conclude(
+    result: &RoundResult<'_>,
+    (printed, summary): (&str, &str),
+    faults: &[Fault],
+    out: &Path,
+) -> anyhow::Result<bool> {
+    fs::write(out.join("report.txt"), format!("{printed}{summary}"))?;
+    print_line(summary);
+    fs::write(out.join("report.html"), page::write(result, faults))?;
+    if !result.passed {
+        print_line(&format!("NOT SOUND, seed {}; see {}", result.seed, out.display()));
+    }
+    Ok(result.passed)
 }
 
 fn format_stats(stats: &FaultStats) -> String {

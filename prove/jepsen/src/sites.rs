@@ -19,7 +19,6 @@ mod faults;
 mod operator;
 mod finish;
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -42,9 +41,9 @@ use self::scene::Scene;
 use crate::cluster::Cluster;
 use crate::links::Links;
 use crate::options::Options;
-use crate::page::{self, RoundResult};
-use crate::run::{keep_evidence, lines, print_line};
-use crate::tried::Gap;
+use crate::page::RoundResult;
+use crate::run::{conclude, keep_evidence, lines, print_line};
+use crate::tried::{Gap, OperationCounts};
 
 const SITE_NAMES: [&str; 4] = ["ship", "mine", "shop", "camp"];
 /// Short enough that no conversation gets more history than a site is sent.
@@ -143,7 +142,7 @@ async fn run_episodes(
         (options.time.div_duration_f64(MAX_EPISODE).ceil() as u32).max(Theme::ALL.len() as u32);
     let (time, mut rng) = ((options.time / count).max(MIN_EPISODE), StdRng::seed_from_u64(seed));
     let mut text = format!("{}\n", title(options, seed));
-    let (mut problems, mut succeeded) = (Vec::new(), BTreeMap::new());
+    let (mut problems, succeeded) = (Vec::new(), OperationCounts::default());
     for (number, theme) in (1..=count).zip(Theme::ALL.into_iter().cycle()) {
         let scene = Scene::set_up(company, number, theme).await?;
         Box::pin(faults::play(&scene, time, &mut rng)).await?;
@@ -158,7 +157,7 @@ async fn run_episodes(
         print_line(&line);
         // Writing to a string cannot fail.
         let _ = writeln!(text, "{line}");
-        count_successes(&episode, &mut succeeded);
+        count_successes(&episode, &succeeded);
         problems.extend(violations.iter().take(MAX_SHOWN).map(ToString::to_string));
         problems.extend(company.places().flat_map(|place| place.cluster.take_exits()));
         if !problems.is_empty() {
@@ -166,16 +165,13 @@ async fn run_episodes(
         }
     }
     let passed = problems.is_empty();
-    let tried = succeeded.iter().map(|(name, count)| format!("{name} ({count})"));
-    let tried = tried.collect::<Vec<_>>().join("; ");
+    let tried = succeeded.successes();
     let untried = format!("Not tried: {}", NOT_TRIED.join("; "));
     let verdict =
         if passed { "promises 2 to 8 for sites were kept" } else { "a promise was broken" };
     let listed = lines("", &problems);
     let summary =
         format!("Operations that succeeded: {tried}\n{untried}\n{listed}verdict: {verdict}\n");
-    fs::write(out.join("report.txt"), format!("{text}{summary}"))?;
-    print_line(&summary);
     let gaps = [Gap { title: "At a site", names: NOT_TRIED.map(str::to_owned).into() }];
     let result = RoundResult {
         options,
@@ -188,11 +184,7 @@ async fn run_episodes(
     };
     let mut faults = std::mem::take(&mut *company.faults.lock());
     faults.sort_by_key(|fault| fault.began_ns);
-    fs::write(out.join("report.html"), page::write(&result, &faults))?;
-    if !passed {
-        print_line(&format!("NOT SOUND, seed {seed}; see {}", out.display()));
-    }
-    Ok(passed)
+    conclude(&result, (&text, &summary), &faults, out)
 }
 
 fn summarize(episode: &Episode) -> String {
@@ -206,9 +198,9 @@ fn summarize(episode: &Episode) -> String {
     format!("{writes} writes, {cuts} cuts, {refused} sends refused by the hub")
 }
 
-fn count_successes(episode: &Episode, counts: &mut BTreeMap<&'static str, usize>) {
-    for write in episode.writes.iter().filter(|it| it.outcome == Stage::Ok) {
-        *counts.entry(people::operation(&write.act)).or_default() += 1;
+fn count_successes(episode: &Episode, counts: &OperationCounts) {
+    for write in &episode.writes {
+        counts.record_outcome(people::operation(&write.act), write.outcome == Stage::Ok);
     }
-    *counts.entry("end an access").or_default() += episode.endings.len();
+    episode.endings.iter().for_each(|_| counts.record_outcome("end an access", true));
 }

@@ -109,9 +109,12 @@ pub(super) async fn finish(scene: Scene<'_>) -> anyhow::Result<Episode> {
     let ended = scene.episode.lock().endings.clone();
     for Site { place, .. } in &company.sites {
         for leaver in scene.leavers.iter().filter(|it| it.site == place.name) {
-            let leader =
-                retry(|| async { place.cluster.leader().await.context("no leader") }).await?;
-            let is_admitted = people::try_to_enter(&scene, (place, leader), leaver, None).await?;
+            let is_admitted = retry(|| async {
+                let leader = place.cluster.leader().await.context("no leader")?;
+                let decision = people::try_to_enter(&scene, (place, leader), leaver, None).await?;
+                decision.context("the leader does not respond")
+            })
+            .await?;
             // Otherwise a refusal would prove nothing.
             let has_cause = ended.iter().any(|it| it.user == leaver.user);
             ensure!(

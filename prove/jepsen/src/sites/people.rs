@@ -10,7 +10,7 @@ use reqwest::Method;
 use roost_checker::Stage;
 use roost_checker::sites::{Act, Admission, HUB, Span, Text, Write};
 use roost_client::protocol::{HistoryPage, Message};
-use roost_client::{Connection, Transport};
+use roost_client::{ClientError, Connection, Transport};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -142,18 +142,22 @@ impl Author<'_> {
     }
 }
 
-/// Connects as a leaver, and records it if the node accepts that.
+/// Connects as a leaver, and records it if the node accepts that. `None` if the node does not decide.
 pub(super) async fn try_to_enter(
     scene: &Scene<'_>,
     (place, node): (&Place, u64),
     leaver: &Leaver,
     after: Option<u64>,
-) -> anyhow::Result<bool> {
+) -> anyhow::Result<Option<bool>> {
     let options = place.cluster.options(node, Transport::Quic, &leaver.token, "phone")?;
-    let is_admitted = Connection::open(&options).await.is_ok();
+    let is_admitted = match Connection::open(&options).await {
+        Ok(_) => true,
+        Err(ClientError::Refused(why)) if !why.code.retry() => false,
+        Err(_) => return Ok(None),
+    };
     let admission = Admission { site: place.name.to_owned(), user: leaver.user.clone(), after };
     scene.episode.lock().admissions.extend(is_admitted.then_some(admission));
-    Ok(is_admitted)
+    Ok(Some(is_admitted))
 }
 
 /// Whenever a site shows a new message from the hub, tries its leavers whose access has ended, until the deadline.
@@ -178,7 +182,7 @@ pub(super) async fn watch_leavers(
             messages.iter().rfind(|it| it.sender == ashore).and_then(text_of).map(|it| it.message);
         if newest.is_some() && newest != tried {
             tried = newest;
-            if !try_to_enter(scene, (place, node), waiting[index], newest).await? {
+            if try_to_enter(scene, (place, node), waiting[index], newest).await? == Some(false) {
                 waiting.remove(index);
             }
         }
