@@ -12,7 +12,7 @@ use clap::Args;
 use futures_util::future::try_join_all;
 use reqwest::Client;
 use roost_exchange::{Answer, Call, Mode, wire};
-use roost_storage::sites::Item;
+use roost_storage::sites::{Item, Trouble};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Roost};
@@ -71,7 +71,8 @@ impl Hub {
             let request = self.client.post(format!("{}/v1/site-links/{name}", self.url));
             let response = request.bearer_auth(key).body(wire::encode(&call)).send().await?;
             let body = response.error_for_status()?.bytes().await?;
-            let answer = wire::decode::<Option<Answer>>(&body, wire::MAX_ANSWER_BYTES).flatten();
+            let answer =
+                wire::decode(&body, wire::MAX_ANSWER_BYTES).and_then(Result::<_, Trouble>::ok);
             let Answer { items, moment, .. } = answer.context("the hub refuses a site")?;
             for item in items {
                 match item {

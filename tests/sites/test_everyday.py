@@ -14,7 +14,7 @@ from harness.nodes import Node, until
 from harness.wire import Json, Refused
 from launcher import Relay, default_binary
 
-from sites.pair import Fleet, bodies, own, say
+from sites.pair import Fleet, bodies, finding, own, say
 
 MIB = 1 << 20
 
@@ -288,3 +288,46 @@ def test_a_hold_names_the_sites_that_have_not_heard_and_then_keeps_their_recalls
     fleet.settle()
     assert bodies(hub, group) == ["welcome"]
     assert hub.api.call("GET", "/v1/holds")["preserved"] == 1
+
+
+@pytest.mark.parametrize("choice", ["--trust", "--discard"])
+def test_a_restored_hub_counts_what_only_its_site_has_and_needs_a_choice(
+    fleet: Fleet, choice: str
+) -> None:
+    hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
+    restore = fleet.back_up(hub)
+    file = send_file(hub, "cleo", group, b"the plan")
+    fleet.shows(ship, ["welcome", "a file"])
+    until("the file has come down", lambda: own(ship)["waiting_files"] == 0)
+    say(ship, "ann", "answer", conversation=group)
+    fleet.shows(hub, ["welcome", "a file", "answer"])
+    fleet.settle()
+    restore()
+    until("the site has counted", lambda: (own(hub)["lost"] or {}).get("count") == 1)
+    until("the finding says so", lambda: "--trust" in str(finding(hub, "site_paused")))
+    assert "ship still has: 1" in hub.run("site", "status")
+    assert "after the backup: 1." in hub.run_failing("site", "resume", "ship")
+    assert bodies(hub, group) == ["welcome"]
+    hub.run("site", "resume", "ship", choice)
+    for node in hub, ship:
+        fleet.shows(node, ["welcome", *["a file"] * (choice == "--trust"), "answer"])
+    until("it is settled", lambda: own(hub)["lost"] is None and own(hub)["waiting_files"] == 0)
+    if choice == "--trust":
+        assert download(hub, place_of(hub, "bob", group, file)) == b"the plan"
+
+
+def test_a_site_with_a_full_disk_sends_its_writes_and_files(fleet: Fleet) -> None:
+    hub, ship, group = fleet.join().hub, fleet.ship, fleet.group
+    fleet.cut()
+    content = os.urandom(MIB)
+    file = send_file(ship, "ann", group, content)
+    say(hub, "cleo", "needs space", conversation=group)
+    ship.kill()
+    ship.settings.append("--min-free=900000GiB")
+    finding(ship.serve(), "disk_full")
+    fleet.mend()
+    assert download(hub, place_of(hub, "cleo", group, file)) == content
+    assert bodies(ship, group) == ["welcome", "a file"]
+    ship.kill()
+    ship.settings.pop()
+    fleet.shows(ship.serve(), ["welcome", "a file", "needs space"])

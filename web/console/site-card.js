@@ -4,7 +4,7 @@ import { el } from '../shared/dom.js'
 import { Findings } from './findings-view.js'
 import { button, definitionList, setText, updateDefinitions } from './parts.js'
 import { personLink } from './people.js'
-import { addPeople, changeSite, inviteSite, joinHub, removePeople } from './site-commands.js'
+import { addPeople, changeSite, inviteSite, joinHub, removePeople, resumeSite } from './site-commands.js'
 import { say as common, count, duration, time } from './words.js'
 import { say } from './words-sites.js'
 
@@ -27,6 +27,8 @@ export function siteCard(api, name, isOwn, changed) {
   const details = definitionList([])
   const people = peopleOf()
   const findings = new Findings()
+  /** @type {number | null | undefined} */
+  let lost
   findings.node.ariaLabel = `${common('todo')}: ${name}`
 
   /** @param {Parameters<typeof say>[0]} label @param {() => Promise<unknown>} run */
@@ -35,7 +37,7 @@ export function siteCard(api, name, isOwn, changed) {
   const add = command('add', () => addPeople(api, name))
   const remove = command('remove', () => removePeople(api, name, people.ids()))
   const invite = command('invite_again', () => inviteSite(api, name))
-  const resume = command('resume', () => changeSite(api, name, 'resume'))
+  const resume = command('resume', () => resumeSite(api, name, lost))
   const revoke = command('revoke', () => changeSite(api, name, 'revoke'), 'danger')
   const forget = command('forget', () => changeSite(api, name, 'forget'), 'danger')
   const join = command('join_again', () => joinHub(api, name))
@@ -54,6 +56,7 @@ export function siteCard(api, name, isOwn, changed) {
     /** @param {Site} site @param {string | null} hub @param {import('./findings.js').Card[]} found */
     show(site, hub, found) {
       const { state } = site
+      lost = site.lost?.count
       setText(badge, say(`state_${state}`))
       badge.className = `badge ${LEVELS[state] ?? ''}`
       updateDefinitions(details, hub ? describeOwn(site, hub) : describeAtHub(site))

@@ -119,17 +119,33 @@ export async function removePeople(api, name, people) {
   })
 }
 
-/** @param {Api} api @param {string} name @param {'resume' | 'revoke' | 'forget'} change */
+/** Asks what becomes of the messages that only the site still has, if there are any. @param {Api} api @param {string} name @param {number | null} [lost] */
+export function resumeSite(api, name, lost) {
+  const choice = choices(say('lost_choice', { n: count(lost ?? 0) }), 'radio', [
+    ['trust', say('lost_trust')],
+    ['discard', say('lost_discard')],
+  ])
+  const address = path`/v1/sites/${name}/resume`
+  return confirmChange({
+    title: say('resume_title', { name }),
+    says: say('resume_says'),
+    field: lost ? choice.node : undefined,
+    action: say('resume'),
+    danger: false,
+    run: () => api.change('POST', lost ? `${address}?lost=${choice.chosen()[0]}` : address),
+  })
+}
+
+/** @param {Api} api @param {string} name @param {'revoke' | 'forget'} change */
 export const changeSite = (api, name, change) =>
   confirmChange({
     title: say(`${change}_title`, { name }),
     says: say(`${change}_says`),
     action: say(change),
-    danger: change !== 'resume',
     async run() {
       if (change === 'forget') await api.change('DELETE', path`/v1/sites/${name}`)
       else await api.change('POST', path`/v1/sites/${name}/${change}`)
-      if (change !== 'resume') dropInvitation(name)
+      dropInvitation(name)
     },
   })
 

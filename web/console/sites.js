@@ -5,7 +5,7 @@
  *   name: string, state: 'invited' | 'up' | 'down' | 'paused' | 'diverged' | 'outdated' | 'revoked', people: string[],
  *   contact_ms: number | null, error: string | null, unsent: number, unsent_since_ms: number | null, incoming: number,
  *   current_to_ms: number | null, is_access_pending: boolean, refused: number, skipped: number,
- *   waiting_files: number, skew_ms: number | null,
+ *   waiting_files: number, skew_ms: number | null, lost: { count: number | null } | null,
  * }} Site
  *
  * @typedef {{ hub: string | null, sites: Site[] }} Sites

@@ -89,6 +89,9 @@ export const { say } = words(
     resume_title: 'Resume {name}?',
     resume_says:
       'If this cluster was restored, first repeat the suspensions, deletions and revocations since the backup. This also clears the findings about a clone or a new installation.',
+    lost_choice: 'Messages that were written here after the backup, and that only the site still has: {n}',
+    lost_trust: 'Take them back. This cluster cannot tell whether the site has forged them.',
+    lost_discard: 'Recall them at the site, for good.',
     revoke: 'Revoke',
     revoke_title: 'Revoke {name}?',
     revoke_says:
@@ -191,6 +194,9 @@ export const { say } = words(
     resume_title: '恢复 {name}？',
     resume_says:
       '如果本集群是从备份还原的，请先重做备份之后的停用、删除和吊销。这也会清除关于克隆或重新安装的提示。',
+    lost_choice: '备份之后在这里写下、现在只有该站点还保存着的消息：{n}',
+    lost_trust: '取回这些消息。本集群无法判断站点是否伪造了它们。',
+    lost_discard: '在站点上永久撤回这些消息。',
     revoke: '吊销',
     revoke_title: '吊销 {name}？',
     revoke_says:

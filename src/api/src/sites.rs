@@ -65,6 +65,37 @@ pub struct SiteStatus {
     /// At a hub: how far the site's clock is ahead, in milliseconds.
     #[schema(required)]
     pub skew_ms: Option<i64>,
+    /// At a restored hub, until the site has none of them left.
+    #[schema(required)]
+    pub lost: Option<LostMessages>,
+}
+
+/// The messages that were written at a hub after its backup, and that a site still has.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct LostMessages {
+    /// None until the site has called.
+    #[schema(required)]
+    pub count: Option<u64>,
+    #[schema(required)]
+    pub choice: Option<LostChoice>,
+}
+
+/// What becomes of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum LostChoice {
+    /// The hub takes them back. It cannot tell whether the site has forged them.
+    Trust,
+    /// The site recalls them.
+    Discard,
+}
+
+/// How to resume a site.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ResumeQuery {
+    /// What becomes of the site's `lost` messages. A site that has any stays paused without it.
+    pub lost: Option<LostChoice>,
 }
 
 /// The state of a site's link.

@@ -10,7 +10,10 @@ mod estimate;
 use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::model::{SiteId, UserId};
-use roost_storage::sites::{Contact, Item, MAX_LISTED, Position, Request, Site, SiteChange, Want};
+use roost_storage::sites::{
+    Action, Contact, Item, MAX_LISTED, Position, Request, Site, SiteChange, SiteState, Trouble,
+    Want,
+};
 use roost_storage::store::View;
 
 pub use self::concerns::Concerns;
@@ -28,11 +31,40 @@ pub trait Profiles {
     fn may_read(&self, view: &View<'_>, reader: &UserId, owner: &UserId) -> Result<bool, Fault>;
 }
 
+/// The command that records what a call says about the site's [gap](roost_storage::sites::Gap): its first count, or its end.
+pub fn count((name, site): (&SiteId, &Site), call: &Call) -> Option<Command> {
+    let (gap, told) = site.gap.zip(call.gap).filter(|(gap, told)| gap.matches(told))?;
+    let is_news = told.messages? == 0 || gap.messages.is_none();
+    is_news.then(|| Command::Site { site: name.clone(), change: Box::new(SiteChange::Count(told)) })
+}
+
+/// Refuses the call of a paused site. Until its gap is settled, no state goes down, and requests wait for the site to know the choice.
+///
+/// Returns whether the call keeps its requests.
+pub fn admit(site: &Site, call: &mut Call) -> Result<bool, Trouble> {
+    if site.state == SiteState::Paused {
+        return Err(Trouble::Paused(site.gap.map(|gap| gap.cutoff)));
+    }
+    let Some(gap) = site.gap else {
+        // A site's new leader may have begun the recovery again.
+        call.requests.retain(|it| !matches!(it.action, Action::Recover(_)));
+        return Ok(true);
+    };
+    if call.mode != Mode::Stopped {
+        call.mode = Mode::Replay;
+    }
+    let knows_choice = gap.choice.is_some() && call.gap.is_some_and(|told| told.matches(&gap));
+    if !knows_choice {
+        call.requests.clear();
+    }
+    Ok(knows_choice)
+}
+
 /// The call's requests that continue the site's position, each with the position before it.
 pub fn new_requests(site: &Site, call: &mut Call) -> Vec<(Position, Request)> {
     let mut position = call.after;
     let chained = std::mem::take(&mut call.requests).into_iter().map(|request| {
-        let next = position.after(&request.user, &request.conversation, request.at_ms);
+        let next = request.advance(position);
         (std::mem::replace(&mut position, next), request)
     });
     chained.skip_while(|(before, _)| *before != site.position).collect()
@@ -120,7 +152,7 @@ pub fn reads(
     Ok(commands)
 }
 
-/// The answer to a call whose requests and [`reads`] are applied, without its download. Read `site` first, since the state must be at least as new as its position.
+/// The answer to a call whose requests and [`reads`] are applied, without its download and `has_taken_all`. Read `site` first, since the state must be at least as new as its position.
 pub fn answer(
     view: &View<'_>,
     (name, site): (&SiteId, &Site),
@@ -171,5 +203,6 @@ pub fn answer(
     }
     items.extend(state);
     let (moment, awaited) = (is_caught_up.then_some(moment), awaited(view, name)?);
-    Ok(Answer { position: site.position, outcomes, items, moment, awaited, download: None })
+    let Site { position, gap, .. } = *site;
+    Ok(Answer { position, outcomes, items, moment, awaited, gap, ..Answer::default() })
 }

@@ -1,12 +1,15 @@
 //! A site's half of the exchange.
 
+mod recovery;
+
 use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::files::{Due, Holder};
 use roost_storage::model::ConversationId;
-use roost_storage::sites::{Item, Link, MAX_LISTED, Moment, Trouble, Want};
+use roost_storage::sites::{Gap, Item, Link, MAX_LISTED, Moment, Trouble, Want};
 use roost_storage::store::View;
 
+pub use self::recovery::Recovery;
 use crate::{
     Answer, Ask, Call, Download, FileOffset, Mode, PAGE_BYTES, RECORD_INTERVAL_MS, ShownBy,
     heartbeat_ms,
@@ -30,6 +33,17 @@ pub struct Outgoing {
     pub link: Link,
     /// The file that the call downloads.
     pub due: Option<Due>,
+    /// The recovery as it was then, and how many of its messages the call has.
+    recovery: Option<(Recovery, usize)>,
+}
+
+/// What a site does with an answer.
+#[derive(Debug)]
+pub struct Received {
+    pub commands: Vec<Command>,
+    /// These two hold once the commands are committed.
+    pub known: Known,
+    pub recovery: Option<Recovery>,
 }
 
 /// What the last call has shown. Forgetting it costs one more call.
@@ -74,7 +88,7 @@ fn drop_step(view: &View<'_>, id: ConversationId, uploads: Uploads) -> Result<Op
 /// The next step; `None` unless this cluster is a site.
 pub fn step(
     view: &View<'_>,
-    (known, uploads): (Known, Uploads),
+    (known, uploads, recovery): (Known, Uploads, Option<Recovery>),
     now_ms: u64,
 ) -> Result<Option<Step>, Fault> {
     let Some(link) = view.link_to_hub()? else { return Ok(None) };
@@ -114,10 +128,15 @@ pub fn step(
     };
     let sends = known != Known::Nothing && mode != Mode::Stopped;
     let oldest = view.request_at(link.confirmed.count + 1)?;
+    let own = if sends { view.outbox(&link, PAGE_BYTES, now_ms)? } else { Vec::new() };
+    let (requests, recovered) = match recovery.as_ref().filter(|_| sends) {
+        Some(recovery) => recovery.merge(view, (&link, own), now_ms)?,
+        None => (own, 0),
+    };
     let call = Call {
         mode,
         after: link.confirmed,
-        requests: if sends { view.outbox(&link, PAGE_BYTES, now_ms)? } else { Vec::new() },
+        requests,
         backlog: (unconfirmed, oldest.map_or(0, |(_, at_ms)| now_ms.saturating_sub(at_ms))),
         now_ms,
         history: link.history,
@@ -129,8 +148,10 @@ pub fn step(
         awaited: if let Uploads::Awaited(awaited) = uploads { awaited } else { None },
         upload: None,
         download: None,
+        gap: recovery.as_ref().map(Recovery::gap),
     };
-    Ok(Some(Step::Call(Box::new(Outgoing { call, link, due: None }))))
+    let recovery = recovery.map(|it| (it, recovered));
+    Ok(Some(Step::Call(Box::new(Outgoing { call, link, due: None, recovery }))))
 }
 
 impl Outgoing {
@@ -148,6 +169,26 @@ impl Outgoing {
         self.due = Some(due.clone());
         Ok(true)
     }
+
+    /// The recovery that an answer asks for.
+    fn recovery_after(
+        &self,
+        view: &View<'_>,
+        answer: &Result<Answer, Trouble>,
+        now_ms: u64,
+    ) -> Result<Option<Recovery>, Fault> {
+        let end = self.call.requests.iter().fold(self.call.after, |at, it| it.advance(at));
+        let (gap, is_taken) = match answer {
+            Ok(answer) => (answer.gap, answer.has_taken_all && answer.position == end),
+            Err(Trouble::Paused(cutoff)) => {
+                (cutoff.map(|cutoff| Gap { cutoff, messages: None, choice: None }), false)
+            }
+            Err(_) => (None, false),
+        };
+        let earlier =
+            self.recovery.clone().map(|(it, sent)| it.advance(if is_taken { sent } else { 0 }));
+        gap.map(|gap| Recovery::of(view, gap, earlier, now_ms)).transpose()
+    }
 }
 
 /// The command for a file that cannot come down for its holder. A download can ask for it again.
@@ -155,16 +196,18 @@ pub fn pass_over(Due { id, holder, .. }: Due) -> Command {
     Command::FromHub { step: 0, item: Box::new(Item::PassOver(id, holder)) }
 }
 
-/// The commands for an answer, and what is known once they are committed. An answer that another has overtaken has none.
+/// Turns an answer into commands. One that another has overtaken has none.
 pub fn receive(
     view: &View<'_>,
     sent: &Outgoing,
     answer: Result<Answer, Trouble>,
     now_ms: u64,
-) -> Result<(Vec<Command>, Known), Fault> {
+) -> Result<Received, Fault> {
     let Some(link) = view.link_to_hub()?.filter(|link| link.step == sent.link.step) else {
-        return Ok((Vec::new(), Known::Answered));
+        let recovery = sent.recovery.clone().map(|(it, _)| it);
+        return Ok(Received { commands: Vec::new(), known: Known::Answered, recovery });
     };
+    let recovery = sent.recovery_after(view, &answer, now_ms)?;
     let (mut items, mut caught_up) = (Vec::new(), None);
     let trouble = match answer {
         Err(trouble) => Some(trouble),
@@ -196,6 +239,9 @@ pub fn receive(
             (!continues).then_some(Trouble::Diverged)
         }
     };
+    let discards = recovery.as_ref().map(Recovery::discards).unwrap_or_default();
+    let recovery = recovery.map(|it| it.advance(discards.len()));
+    items.extend(discards);
     let interval_ms =
         if items.is_empty() { heartbeat_ms(link.warn_after_ms) } else { RECORD_INTERVAL_MS };
     if trouble != link.trouble || now_ms.abs_diff(link.contact_ms) >= interval_ms {
@@ -203,7 +249,7 @@ pub fn receive(
     }
     let (commands, step) = commands(&link, items);
     let known = caught_up.map_or(Known::Answered, |moment| Known::CaughtUp(step, moment));
-    Ok((commands, known))
+    Ok(Received { commands, known, recovery })
 }
 
 fn is_about_access(item: &Item) -> bool {

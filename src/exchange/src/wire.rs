@@ -9,7 +9,9 @@ use flate2::write::DeflateEncoder;
 use roost_storage::codec;
 use roost_storage::files::FileId;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::sites::{Holding, Item, MessageId, Moment, Outcome, Position, Request, Want};
+use roost_storage::sites::{
+    Gap, Holding, Item, MessageId, Moment, Outcome, Position, Request, Want,
+};
 use roost_storage::store::Mark;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -46,6 +48,8 @@ pub struct Call {
     /// Its next bytes.
     pub upload: Option<Chunk>,
     pub download: Option<Download>,
+    /// What the site has heard of the hub's gap, with the messages that it had left before this call.
+    pub gap: Option<Gap>,
 }
 
 /// A file, and how many of its bytes the receiver has.
@@ -82,7 +86,7 @@ pub enum Mode {
     Exchange,
     /// The site has nothing to say, so the hub answers once it has news.
     Wait,
-    /// Only suspensions and deletions come down, since a restored hub is still getting the outbox.
+    /// Only suspensions and deletions come down, since a restored hub is still getting the outbox, or the site's disk is full.
     Replay,
     /// Likewise, since the site's requests do not continue the hub's.
     Stopped,
@@ -100,7 +104,7 @@ pub struct Ask {
     pub covered: Option<(u64, u64)>,
 }
 
-/// From a hub to a site. A paused site gets `None` in its place.
+/// From a hub to a site. It travels as a `Result`, whose error is a [`Trouble`](roost_storage::sites::Trouble).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     /// The requests that the hub has decided. The items are at least as new.
@@ -114,6 +118,9 @@ pub struct Answer {
     pub awaited: Option<FileOffset>,
     /// For the call's download, unless text is still waiting.
     pub download: Option<Chunk>,
+    pub gap: Option<Gap>,
+    /// Whether the hub has decided all requests of the call that continue its position.
+    pub has_taken_all: bool,
 }
 
 impl Answer {

@@ -129,6 +129,8 @@ async fn check(
     }
     let (kind, content): (_, Box<dyn Content + Send>) = match action {
         Action::Nothing | Action::Recall(_) | Action::Erased(_) => return Ok(None),
+        // The hub had accepted it before its restore.
+        Action::Recover(_) => return Ok(None),
         Action::Send { peer, content, .. } => {
             let to_peer = peer.as_ref().map(|peer| Target::User(peer.as_str().into()));
             let target = to_peer.unwrap_or(Target::Conversation(conversation));

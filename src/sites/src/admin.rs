@@ -2,14 +2,15 @@
 
 use roost_api::Removed;
 use roost_api::sites::{
-    NewSiteInvitation, SiteCopy, SiteInvitation, SiteLeavers, SitePeople, SiteStatus,
+    LostChoice, NewSiteInvitation, ResumeQuery, SiteCopy, SiteInvitation, SiteLeavers, SitePeople,
+    SiteStatus,
 };
 use roost_exchange::hub::{self, Estimate};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 use roost_storage::model::{SiteId, UserId};
 use roost_storage::retention::Retention;
-use roost_storage::sites::{MAX_LISTED, MAX_SITE_PEOPLE, Place, Site, SiteChange};
+use roost_storage::sites::{Choice, MAX_LISTED, MAX_SITE_PEOPLE, Place, Site, SiteChange};
 
 use crate::Sites;
 use crate::needs::Admin;
@@ -132,8 +133,17 @@ impl Sites {
     }
 
     /// Continues a site after a restore of the hub, and clears its findings about a clone or a new installation.
-    pub async fn resume(&self, _: &Admin, name: &str) -> Result<SiteStatus, ErrorBody> {
-        self.change_and_show(name, SiteChange::Resume).await
+    pub async fn resume(
+        &self,
+        _: &Admin,
+        name: &str,
+        query: ResumeQuery,
+    ) -> Result<SiteStatus, ErrorBody> {
+        let choice = query.lost.map(|choice| match choice {
+            LostChoice::Trust => Choice::Trust,
+            LostChoice::Discard => Choice::Discard,
+        });
+        self.change_and_show(name, SiteChange::Resume(choice)).await
     }
 
     /// Ends a site's credential and invitation.

@@ -160,20 +160,21 @@ impl Sites {
         })
     }
 
-    /// At a site: gives a call that would only wait the next chunks.
+    /// At a site: gives the next chunks to a call that has no text to carry. One that takes no state only uploads.
     pub(crate) async fn add_transfers(
         &self,
         outgoing: &mut Outgoing,
         transfers: &mut Transfers,
     ) -> Result<(), ErrorBody> {
         let call = &mut outgoing.call;
-        if call.mode != Mode::Wait {
+        let is_waiting = call.mode == Mode::Wait;
+        if !is_waiting && (call.mode, call.backlog.0, call.gap) != (Mode::Replay, 0, None) {
             return Ok(());
         }
         transfers.chunk_bytes = transfers.chunk_bytes.clamp(CHUNK_BYTES.0, CHUNK_BYTES.1);
         let limit = transfers.stalled.len() + MAX_LISTED / 10;
         let due = self.core.reads.view(move |view| view.files_due_from(&SiteId::hub(), limit));
-        let due = due.await?.0.into_iter().find(|it| transfers.is_ready(it.id));
+        let due = due.await?.0.into_iter().find(|it| is_waiting && transfers.is_ready(it.id));
         let upload = call.awaited.filter(|(id, _)| transfers.is_ready(*id));
         let max_bytes =
             transfers.chunk_bytes / if due.is_some() && upload.is_some() { 2 } else { 1 };
@@ -185,7 +186,7 @@ impl Sites {
                 None => Chunk::Never,
             });
         }
-        if upload.is_some() || due.is_some() {
+        if is_waiting && (upload.is_some() || due.is_some()) {
             call.mode = Mode::Exchange;
         }
         if let Some(due) = due

@@ -10,7 +10,7 @@ use roost_exchange::{Answer, Call, Mode, RECORD_INTERVAL_MS, wire};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::model::{SiteId, UserId};
-use roost_storage::sites::{Contact, Item, Position, Secret, Site, SiteChange, SiteState};
+use roost_storage::sites::{Contact, Item, Position, Secret, Site, SiteChange};
 use roost_storage::store::View;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
@@ -130,10 +130,7 @@ impl Sites {
     pub async fn serve(&self, caller: &Caller, body: &[u8]) -> Result<Vec<u8>, ErrorBody> {
         let site = self.record_of(caller)?;
         self.record_contact(&caller.name);
-        if site.state == SiteState::Paused {
-            return Ok(wire::encode(&None::<Answer>));
-        }
-        let Some(call) = wire::decode::<Call>(body, wire::MAX_CALL_BYTES) else {
+        let Some(mut call) = wire::decode::<Call>(body, wire::MAX_CALL_BYTES) else {
             let version = body.first().copied().unwrap_or_default();
             if version != site.contact.version {
                 let contact = Contact { version, ..site.contact };
@@ -143,8 +140,16 @@ impl Sites {
             // No version reads this as an answer.
             return Ok(vec![wire::VERSION]);
         };
-        let answer = self.answer(caller, call, wait_of(site.warn_after_ms));
-        Ok(wire::encode(&Some(Requester::User(caller.holder()).scope(answer).await?)))
+        self.commit_all(Vec::from_iter(hub::count((&caller.name, &site), &call))).await?;
+        let answer = match hub::admit(&self.record_of(caller)?, &mut call) {
+            Ok(keeps_requests) => {
+                let answer = self.answer(caller, call, wait_of(site.warn_after_ms));
+                let answer = Requester::User(caller.holder()).scope(answer).await?;
+                Ok(Answer { has_taken_all: keeps_requests && answer.has_taken_all, ..answer })
+            }
+            Err(trouble) => Err(trouble),
+        };
+        Ok(wire::encode(&answer))
     }
 
     pub(crate) fn record_of(&self, caller: &Caller) -> Result<Site, ErrorBody> {
@@ -159,10 +164,10 @@ impl Sites {
     ) -> Result<Answer, ErrorBody> {
         let (called, called_ms) = (Instant::now(), self.now_ms());
         let line = Arc::clone(self.lines.lock().entry(caller.name.clone()).or_default());
-        if !call.requests.is_empty() {
+        let has_taken_all = call.requests.is_empty() || {
             let _turn = line.turn.lock().await;
-            self.relay(caller, &mut call).await?;
-        }
+            self.relay(caller, &mut call).await?
+        };
         if let Some((at, chunk)) = call.awaited.zip(call.upload.take()) {
             let _turn = line.turn.lock().await;
             self.take_upload(caller, at, chunk).await;
@@ -198,7 +203,7 @@ impl Sites {
                     answer.download = Some(self.supply(caller, download).await?);
                 }
                 answer.items.splice(..0, passed);
-                return Ok(answer);
+                return Ok(Answer { has_taken_all, ..answer });
             }
             if let Some(Item::Cursor(event)) = answer.items.last() {
                 (cursor, passed) = (Some(*event), answer.items);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use roost_cluster::jobs::{self, Job};
-use roost_exchange::site::{self, Known, Outgoing, Step};
+use roost_exchange::site::{self, Known, Outgoing, Received, Recovery, Step};
 use roost_exchange::{Answer, Mode, wire};
 use roost_outbound::Backoff;
 use roost_protocol::ErrorBody;
@@ -36,6 +36,11 @@ struct State {
     /// For a call with requests. A buffer that drains slowly looks like a stall.
     extra_time: Duration,
     transfers: Transfers,
+    recovery: Option<Recovery>,
+    /// Whether the last answer has changed what the next call says about that.
+    has_new_count: bool,
+    /// Whether a full disk has refused the hub's state. Until there is space the site asks for none, so that its own writes go up.
+    lacks_space: bool,
 }
 
 impl Sites {
@@ -56,6 +61,10 @@ impl Sites {
 
     fn link(&self) -> Result<Option<Link>, ErrorBody> {
         self.core.reads.read_inline(|view| view.link_to_hub())
+    }
+
+    fn is_disk_full(&self) -> bool {
+        self.core.cluster().full_node().is_some()
     }
 
     /// Returns once the link is so, or this node no longer leads.
@@ -90,6 +99,7 @@ impl Sites {
             let link = self.link().ok().flatten();
             let pause = match link.as_ref().and_then(|link| link.trouble) {
                 Some(Trouble::Revoked) => REVOKED_PAUSE,
+                Some(_) if std::mem::take(&mut state.has_new_count) => continue,
                 Some(_) => STOPPED_PAUSE,
                 None if state.failures > 0 => BACKOFF.pause(state.failures - 1, Duration::ZERO),
                 None => {
@@ -105,7 +115,8 @@ impl Sites {
     }
 
     async fn round(&self, state: &mut State) -> Result<(), String> {
-        let (known, now_ms) = ((state.known, state.transfers.uploads), self.now_ms());
+        let known = (state.known, state.transfers.uploads, state.recovery.clone());
+        let now_ms = self.now_ms();
         let step = self.core.reads.view(move |view| site::step(view, known, now_ms));
         match step.await.map_err(|why| why.message)? {
             None => jobs::idle(self.until(|link| link.is_some())).await,
@@ -113,6 +124,10 @@ impl Sites {
                 self.commit_all(commands).await.map_err(|why| why.message)?;
             }
             Some(Step::Call(mut outgoing)) => {
+                state.lacks_space &= self.is_disk_full();
+                if state.lacks_space && outgoing.call.mode != Mode::Stopped {
+                    outgoing.call.mode = Mode::Replay;
+                }
                 self.add_transfers(&mut outgoing, &mut state.transfers)
                     .await
                     .map_err(|why| why.message)?;
@@ -169,10 +184,9 @@ impl Sites {
             state.extra_time = MAX_EXTRA_TIME.min(started.elapsed());
         }
         Some(match result {
-            Ok(bytes) => Ok(match wire::decode::<Option<Answer>>(&bytes, wire::MAX_ANSWER_BYTES) {
-                Some(answer) => answer.ok_or(Trouble::Paused),
-                None => Err(Trouble::Outdated),
-            }),
+            Ok(bytes) => {
+                Ok(wire::decode(&bytes, wire::MAX_ANSWER_BYTES).unwrap_or(Err(Trouble::Outdated)))
+            }
             Err(Failure::Unknown) => Ok(Err(Trouble::Revoked)),
             Err(why) => Err(why),
         })
@@ -189,13 +203,17 @@ impl Sites {
         self.core.read_barrier().await?;
         let is_held_up = !sent.call.requests.is_empty()
             && answer.as_ref().is_ok_and(|answer| answer.position == sent.call.after);
-        let now_ms = self.now_ms();
+        let has_uploaded = sent.call.upload.is_some()
+            && answer.as_ref().is_ok_and(|answer| answer.awaited != sent.call.awaited);
+        let (told, now_ms) = (sent.call.gap, self.now_ms());
         let received = self.core.reads.view(move |view| site::receive(view, &sent, answer, now_ms));
-        let (commands, known) = received.await?;
+        let Received { commands, known, recovery } = received.await?;
         let is_in_vain = commands.is_empty() && [state.known, known] == [Known::Answered; 2];
-        self.commit_all(commands).await?;
-        state.failures = if is_held_up || is_in_vain { state.failures + 1 } else { 0 };
-        state.known = known;
+        self.commit_all(commands).await.inspect_err(|_| state.lacks_space = self.is_disk_full())?;
+        state.has_new_count = recovery.as_ref().is_some_and(|it| Some(it.gap()) != told);
+        let has_failed = (is_held_up || is_in_vain) && !state.has_new_count && !has_uploaded;
+        state.failures = if has_failed { state.failures + 1 } else { 0 };
+        (state.known, state.recovery) = (known, recovery);
         Ok(())
     }
 }

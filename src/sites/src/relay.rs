@@ -22,8 +22,8 @@ const PACE: Duration = Duration::from_micros(200);
 const CONCURRENT_CHECKS: usize = 8;
 
 impl Sites {
-    /// Takes the call's requests. Those that cannot be decided now stay in the site's outbox, so that state still goes down.
-    pub(crate) async fn relay(&self, caller: &Caller, call: &mut Call) -> Result<(), ErrorBody> {
+    /// Takes the call's requests, and returns whether that was all. Those that cannot be decided now stay in the site's outbox, so that state still goes down.
+    pub(crate) async fn relay(&self, caller: &Caller, call: &mut Call) -> Result<bool, ErrorBody> {
         let mut requests = VecDeque::from(hub::new_requests(&self.record_of(caller)?, call));
         let deadline = Instant::now() + TIME_LIMIT;
         let mut next = Instant::now();
@@ -35,11 +35,11 @@ impl Sites {
             requests.drain(..commands.len());
             if let Some(why) = self.commit_all(commands).await.err().or(obstacle) {
                 tracing::debug!(site = caller.name.as_str(), "its writes wait: {}", why.message);
-                break;
+                return Ok(false);
             }
             next = next.max(Instant::now());
         }
-        Ok(())
+        Ok(requests.is_empty())
     }
 
     /// The commands for the first requests, and why the next one cannot be decided now.

@@ -1,14 +1,15 @@
 //! What an administrator reads about sites, at either end. It needs no leader.
 
 use roost_api::sites::{
-    self as api, RefusedQuery, RefusedWrite, RefusedWrites, SiteState as State, SiteStatus,
+    self as api, LostChoice, LostMessages, RefusedQuery, RefusedWrite, RefusedWrites,
+    SiteState as State, SiteStatus,
 };
 use roost_exchange::wire::VERSION;
 use roost_protocol::ErrorBody;
 use roost_storage::Fault;
 use roost_storage::model::{SiteId, UserId};
 use roost_storage::sites::{
-    Link, MAX_LISTED, Place, Refused, RefusedAction, Site, SiteState, Trouble,
+    Choice, Link, MAX_LISTED, Place, Refused, RefusedAction, Site, SiteState, Trouble,
 };
 use roost_storage::store::View;
 
@@ -58,6 +59,13 @@ fn of_site(view: &View<'_>, name: &SiteId, site: &Site) -> Result<SiteStatus, Fa
         waiting_files: view.files_due_from(name, MAX_LISTED)?.0.len() as u64,
         version: Some(contact.version).filter(|version| *version > 0),
         skew_ms: (contact.version > 0).then_some(contact.skew_ms),
+        lost: site.gap.filter(|_| is_linked).map(|gap| LostMessages {
+            count: gap.messages,
+            choice: gap.choice.map(|choice| match choice {
+                Choice::Trust => LostChoice::Trust,
+                Choice::Discard => LostChoice::Discard,
+            }),
+        }),
         ..SiteStatus::default()
     })
 }
@@ -69,7 +77,7 @@ fn of_link(view: &View<'_>, link: &Link) -> Result<SiteStatus, Fault> {
             None => State::Down,
             Some(Trouble::Diverged) => State::Diverged,
             Some(Trouble::Revoked) => State::Revoked,
-            Some(Trouble::Paused) => State::Paused,
+            Some(Trouble::Paused(_)) => State::Paused,
             Some(Trouble::Outdated) => State::Outdated,
         },
         people: names(&view.local_people()?),

@@ -66,7 +66,7 @@ impl Sites {
                 "this site and its hub run versions that cannot exchange".to_owned(),
                 "Upgrade the hub, and then this site. It keeps its unsent writes meanwhile",
             ),
-            (Some(Trouble::Paused), _) => (
+            (Some(Trouble::Paused(_)), _) => (
                 "site_paused",
                 "the hub was restored, and has paused this site".to_owned(),
                 "Run `roost site resume NAME` at the hub",
@@ -95,6 +95,14 @@ impl Sites {
         let contact = site.contact;
         let (code, message, action, next) = match recorded_state(site) {
             State::Invited | State::Revoked => return Ok(None),
+            State::Paused if let Some(count) = site.gap.and_then(|gap| gap.messages) => (
+                "site_paused",
+                format!(
+                    "site {name} is paused, since this cluster was restored; messages that only the site still has: {count}"
+                ),
+                "First repeat the suspensions, deletions and revocations since the backup. Then take the messages back with `--trust`, or remove them there with `--discard`",
+                "resume NAME",
+            ),
             State::Paused => (
                 "site_paused",
                 format!("site {name} is paused, since this cluster was restored"),

@@ -8,9 +8,9 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use reqwest::Method;
 use roost_api::sites::{
-    HUB_PATH, INVITATION_PATH, JoinHub, NewSiteInvitation, PEOPLE_PATH, REMOVALS_PATH, RESUME_PATH,
-    REVOKE_PATH, SITE_PATH, SITES_PATH, SiteCopy, SiteInvitation, SiteLeavers, SitePeople,
-    SiteState, SiteStatus, Sites,
+    HUB_PATH, INVITATION_PATH, JoinHub, LostChoice, LostMessages, NewSiteInvitation, PEOPLE_PATH,
+    REMOVALS_PATH, RESUME_PATH, REVOKE_PATH, SITE_PATH, SITES_PATH, SiteCopy, SiteInvitation,
+    SiteLeavers, SitePeople, SiteState, SiteStatus, Sites,
 };
 use roost_config::duration;
 use roost_storage::model::{SiteId, UserId};
@@ -61,7 +61,7 @@ enum SiteCommand {
     },
     /// At the hub: add people to a site, and say how much that copies
     ///
-    /// If one of them is unknown or a guest, nobody is added.
+    /// If one of them is unknown, nobody is added.
     Add {
         #[command(flatten)]
         people: People,
@@ -84,7 +84,18 @@ enum SiteCommand {
     /// At the hub: remove people from a site, which then drops what only they could read
     Remove(People),
     /// At the hub: continue a site after a restore, or clear its finding about a clone or a new installation
-    Resume(Named),
+    ///
+    /// A site may have messages that were written at the hub after the backup. It then stays paused until you choose what becomes of them.
+    Resume {
+        #[command(flatten)]
+        named: Named,
+        /// Take those messages back; the hub cannot tell whether the site has forged them
+        #[arg(long)]
+        trust: bool,
+        /// Recall those messages at the site, for good
+        #[arg(long, conflicts_with = "trust")]
+        discard: bool,
+    },
     /// At the hub: end a site that was stolen or closed; its unsent writes no longer arrive
     Revoke(Named),
     /// At the hub: remove a revoked site from the lists, once its disks are wiped or given up
@@ -97,6 +108,29 @@ struct Named {
     site: SiteId,
     #[command(flatten)]
     target: Target,
+}
+
+impl Named {
+    async fn resume(self, query: &str) -> anyhow::Result<()> {
+        let Self { site, target } = self;
+        let path = format!("{}{query}", RESUME_PATH.fill([&site]));
+        let status: SiteStatus = target.api()?.fetch(Method::POST, &path).await?;
+        if matches!(status.state, SiteState::Invited | SiteState::Revoked) {
+            let why = format!("{site} has no credential; `roost site invite {site}` lets it join");
+            return Err(Failure::new(Cause::Refused, why).into());
+        }
+        say!("{site} continues with its next call");
+        let Some(LostMessages { count, choice }) = status.lost else { return Ok(()) };
+        let count = count.map_or_else(|| "not counted yet".to_owned(), number);
+        match choice {
+            Some(LostChoice::Trust) => say!("lost messages that it will send back: {count}"),
+            Some(LostChoice::Discard) => say!("lost messages that it will recall: {count}"),
+            None => note!(
+                "It has not called since the restore. If it has messages that this hub has lost, it pauses again until you add `--trust` or `--discard`."
+            ),
+        }
+        Ok(())
+    }
 }
 
 #[derive(Debug, Args)]
@@ -205,17 +239,11 @@ impl Site {
             }
             SiteCommand::Status(inquiry) => status::show(&inquiry).await?,
             SiteCommand::Refused(inquiry) => status::refused(&inquiry).await?,
-            SiteCommand::Resume(Named { site, target }) => {
-                let status: SiteStatus =
-                    target.api()?.fetch(Method::POST, &RESUME_PATH.fill([&site])).await?;
-                if matches!(status.state, SiteState::Invited | SiteState::Revoked) {
-                    let why = format!(
-                        "{site} has no credential; `roost site invite {site}` lets it join"
-                    );
-                    return Err(Failure::new(Cause::Refused, why).into());
-                }
-                say!("{site} continues with its next call");
+            SiteCommand::Resume { named, trust: true, .. } => named.resume("?lost=trust").await?,
+            SiteCommand::Resume { named, discard: true, .. } => {
+                named.resume("?lost=discard").await?
             }
+            SiteCommand::Resume { named, .. } => named.resume("").await?,
             SiteCommand::Revoke(Named { site, target }) => {
                 target.api()?.execute(Method::POST, &REVOKE_PATH.fill([&site])).await?;
                 say!("{site} is revoked, and has no people any more");

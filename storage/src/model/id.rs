@@ -234,6 +234,11 @@ impl ConversationId {
         self.number().is_some_and(|number| *self == Self::of_site(kind, shard, number))
     }
 
+    /// The [number](Self::number) of an ID, unless a site has made it.
+    pub(crate) fn hub_number(&self) -> Option<u64> {
+        self.number().filter(|number| number >> 63 == 0)
+    }
+
     /// The `n` of an [assigned](Self::assigned) ID.
     pub(crate) fn number(&self) -> Option<u64> {
         u64::from_str_radix(self.0.split('-').nth(2)?, 16).ok()

@@ -145,6 +145,8 @@ pub(super) struct NewCopy<'a> {
     pub(super) origin: Origin,
     /// `None` for a tombstone.
     pub(super) content: Option<Box<Content>>,
+    /// The place that has the bytes of its files.
+    pub(super) source: &'a SiteId,
     pub(super) at_ms: u64,
     /// The newest message that it may not refer to.
     pub(super) hidden_to: u64,
@@ -154,7 +156,7 @@ pub(super) struct NewCopy<'a> {
 pub(super) fn append(
     tx: &mut Tx<'_>,
     at @ (id, place): (&ConversationId, &SiteId),
-    NewCopy { sender, origin, content, at_ms, hidden_to }: NewCopy<'_>,
+    NewCopy { sender, origin, content, source, at_ms, hidden_to }: NewCopy<'_>,
 ) -> Result<bool, Fault> {
     let is_recalled = content.is_none();
     let Content { text, content_type, tone, reply_to, thread, ttl_ms, files } =
@@ -168,12 +170,9 @@ pub(super) fn append(
     let (quoted, root) = (named(&reply_to)?, named(&thread)?.filter(is_root));
     let slot = tx.conversation_slot(id)?;
     let seq = tx.hot.active.conversations[slot].record.tail + 1;
-    // The hub charges its files to their sender, and gets them from the message's site.
-    let source = match *place == SiteId::hub() {
-        true => (&origin.id.place, Some(sender)),
-        false => (&SiteId::hub(), None),
-    };
-    let attached = awaited::attach(tx, (id, seq), &files, source)?;
+    // The hub charges its files to their sender.
+    let owner = (*place == SiteId::hub()).then_some(sender);
+    let attached = awaited::attach(tx, (id, seq), &files, (source, owner))?;
     let is_whole = (quoted.is_some(), root.is_some(), attached.attached().len())
         == (reply_to.is_some(), thread.is_some(), files.len());
     let (index_key, now_ms) = (keys::copy(id, &origin.id), tx.now_ms());

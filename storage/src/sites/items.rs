@@ -84,6 +84,16 @@ pub struct Request {
     pub lost: Option<Box<Lost>>,
 }
 
+impl Request {
+    /// The site's position once this request is decided.
+    pub fn advance(&self, before: Position) -> Position {
+        match self.action {
+            Action::Recover(_) => before,
+            _ => before.after(&self.user, &self.conversation, self.at_ms),
+        }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
     /// The message has expired or was dropped. This only keeps the count.
@@ -106,6 +116,17 @@ pub enum Action {
     /// An edit or a reaction whose message the site has recalled since, which has erased it.
     Erased(MessageId),
     Change(Box<Change>),
+    /// It is not from the outbox, and has no position. The request has the message's sender, and its time at the hub.
+    Recover(Recovered),
+}
+
+/// A message that the hub has [lost](super::Gap). The fields are as in [`Action::Send`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recovered {
+    pub seq: u64,
+    pub hash: u32,
+    pub peer: Option<UserId>,
+    pub content: Option<Box<Content>>,
 }
 
 /// A write that is neither a message nor a new conversation.
@@ -377,6 +398,8 @@ pub enum Item {
     PassOver(FileId, Holder),
     /// The hub has all files of this many requests.
     Uploaded(u64),
+    /// Recalls the message with this sequence at the site, which the hub has [lost](super::Gap).
+    Discard(ConversationId, u64),
 }
 
 impl Item {
@@ -404,6 +427,7 @@ impl Item {
             | Self::Read(id, ..)
             | Self::Quiet(id, ..)
             | Self::Dismiss(id)
+            | Self::Discard(id, _)
             | Self::Purge(id) => Some(id),
             _ => None,
         }

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Erasure, Item, Place, Position, Secret, keys, listed, mirror, outbox, positions, refusals,
-    rejection_of, require, roster, set_place, unsent_files, wants,
+    Cutoff, Erasure, Item, Place, Position, Secret, gap, keys, listed, mirror, outbox, positions,
+    refusals, rejection_of, require, roster, set_place, unsent_files, wants,
 };
 use crate::Fault;
 use crate::command::{Actor, Effect, Rejection, Reply};
@@ -54,8 +54,8 @@ pub enum Trouble {
     Diverged,
     /// The hub does not know this credential.
     Revoked,
-    /// The hub was restored.
-    Paused,
+    /// The hub was restored. With its backup's end, it wants to know what it has [lost](super::Gap).
+    Paused(Option<Cutoff>),
     /// One side does not understand the other's format.
     Outdated,
 }
@@ -199,6 +199,7 @@ pub(crate) fn apply(tx: &mut Tx<'_>, step: u64, item: Item) -> Result<Reply, Ref
         Item::Outcome(_, number, outcome) => refusals::record(tx, &link, number, outcome)?,
         Item::Confirm(count) => outbox::confirm(tx, &mut link, count)?,
         Item::Uploaded(count) => unsent_files::confirm(tx, count)?,
+        Item::Discard(id, seq) => gap::discard(tx, &id, seq)?,
         Item::Contact(trouble) => {
             (link.contact_ms, link.trouble) = (tx.now_ms(), trouble);
             outbox::trim(tx, &mut link)?;

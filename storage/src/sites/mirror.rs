@@ -72,8 +72,8 @@ pub(super) fn holding(store: &impl Lookup, id: &ConversationId) -> Result<Option
     store.decoded("what a site has of a conversation", &keys::holding(id))
 }
 
-pub(super) fn held_conversations(tx: &Tx<'_>) -> Result<Vec<ConversationId>, Fault> {
-    let records = tx.metadata_after(keys::holdings(), &[], usize::MAX)?;
+pub(super) fn held_conversations(store: &impl Lookup) -> Result<Vec<ConversationId>, Fault> {
+    let records = store.metadata_after(keys::holdings(), &[], usize::MAX)?;
     records.into_iter().map(|record| Ok(metadata::with_trailing_id(record)?.0)).collect()
 }
 
@@ -244,6 +244,7 @@ pub(super) fn message(
                     origin: Origin { id: message_id, written_at_ms, is_refused: false },
                     content: content
                         .filter(|_| deletion.as_ref().is_none_or(|it| it.keeps_messages)),
+                    source: &SiteId::hub(),
                     at_ms: arrival_ms(tx, id, held.is_new.then_some(written_at_ms))?,
                     hidden_to: 0,
                 };
@@ -279,7 +280,7 @@ fn settled(tx: &mut Tx<'_>, id: &ConversationId, seq: u64) -> Result<Option<Mess
     shown(tx, id, seq)
 }
 
-fn shown(tx: &Tx<'_>, id: &ConversationId, seq: u64) -> Result<Option<Message>, Fault> {
+pub(super) fn shown(tx: &Tx<'_>, id: &ConversationId, seq: u64) -> Result<Option<Message>, Fault> {
     Ok(tx.head(id)?.map(|head| visible_message(tx, id, &head, seq)).transpose()?.flatten())
 }
 

@@ -17,6 +17,7 @@
 //! | `mirror`, `roster` | site | apply the hub's conversations, and its users |
 //! | `positions` | site | translates read positions between the two orders |
 //! | `listed` | site | the open conversations that it lacks |
+//! | `gap` | both | the hub's own messages that it has lost in a restore |
 
 mod items;
 pub(crate) mod copies;
@@ -34,17 +35,19 @@ mod mirror;
 mod roster;
 mod positions;
 mod listed;
+mod gap;
 mod keys;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::copies::{MessageId, Origin};
 pub use self::export::Event;
+pub use self::gap::{Choice, Cutoff, Gap, LostMessage};
 pub(crate) use self::holds::keep_lost;
 pub use self::items::{
     Action, Arrival, Change, Content, Erasure, Header, Item, Listed, Lost, MemberState,
-    MessageCopy, MessageState, NewGroup, Outcome, Person, Position, Progress, Request, Roster,
-    Text,
+    MessageCopy, MessageState, NewGroup, Outcome, Person, Position, Progress, Recovered, Request,
+    Roster, Text,
 };
 pub use self::link::{Link, Trouble};
 pub(crate) use self::listed::is_only_listed;

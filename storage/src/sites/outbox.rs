@@ -9,6 +9,7 @@ mod requests;
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::requests::peer;
 use super::link::{self, Link};
 use super::{
     Action, DAY_MS, Lost, MAX_LISTED, NewGroup, Position, Want, changes, export, keys, mirror,

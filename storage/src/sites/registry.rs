@@ -5,13 +5,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Erasure, KEPT_MS, MAX_LISTED, MAX_SITE_PEOPLE, MAX_SITES, Outcome, Place, Position, keys,
-    require, set_place,
+    Choice, Erasure, Gap, KEPT_MS, MAX_LISTED, MAX_SITE_PEOPLE, MAX_SITES, Outcome, Place,
+    Position, gap, keys, require, set_place,
 };
 use crate::Fault;
 use crate::command::{Command, Rejection, Reply};
 use crate::files::{FileId, awaited};
-use crate::model::{SiteId, UserId};
+use crate::model::{ConversationId, SiteId, UserId};
 use crate::store::View;
 use crate::store::apply::{check_size, restored};
 use crate::store::keys::{after_prefix, last_number, with_number};
@@ -48,6 +48,7 @@ pub struct Site {
     pub refused: u64,
     /// How long its link may be down without a warning, in milliseconds.
     pub warn_after_ms: u64,
+    pub gap: Option<Gap>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,7 +108,7 @@ pub enum SiteChange {
     Add(Vec<UserId>),
     Remove(Vec<UserId>),
     /// Ends a pause. The administrator has then also taken note of lost writes and of a stopped copy.
-    Resume,
+    Resume(Option<Choice>),
     Revoke,
     /// Records a call with this credential.
     Contact {
@@ -119,6 +120,8 @@ pub enum SiteChange {
     Forget,
     /// The site no longer has a file whose bytes the hub awaits.
     Lacks(FileId),
+    /// Records what the site has said about its gap.
+    Count(Gap),
 }
 
 /// When a person was removed. The record stays until the site is settled after that, since its outbox may have more.
@@ -147,6 +150,20 @@ fn people(store: &impl Lookup, name: &SiteId) -> Result<Vec<(UserId, RemovedMs)>
 /// Whether a site may still relay a user's writes.
 pub(super) fn was_person(store: &impl Lookup, name: &SiteId, user: &UserId) -> Result<bool, Fault> {
     Ok(store.metadata_at(&keys::person_of(name, user))?.is_some())
+}
+
+/// Whether one of a site's people is a member of a conversation.
+pub(super) fn has_member(
+    store: &impl Lookup,
+    name: &SiteId,
+    id: &ConversationId,
+) -> Result<bool, Fault> {
+    for (user, _) in people(store, name)? {
+        if store.membership(&user, id)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 pub(super) fn moment(store: &impl Lookup) -> Moment {
@@ -194,7 +211,9 @@ pub(crate) fn change(tx: &mut Tx<'_>, name: &SiteId, change: SiteChange) -> Resu
             check_size("people in one command", users.len(), MAX_SITE_PEOPLE)?;
             users.iter().try_for_each(|user| remove(tx, name, user))?;
         }
-        SiteChange::Resume => {
+        SiteChange::Count(told) => gap::record_count(&mut site, told),
+        SiteChange::Resume(choice) => {
+            gap::choose(name, &mut site, choice)?;
             (site.lost_since_ms, site.contact.stopped_at_ms) = (None, None);
             if site.state == SiteState::Paused {
                 site.state = SiteState::Joined;
@@ -203,6 +222,8 @@ pub(crate) fn change(tx: &mut Tx<'_>, name: &SiteId, change: SiteChange) -> Resu
         SiteChange::Revoke => {
             metadata::forget_all(tx, keys::people_of(name))?;
             (site.state, site.invitation, site.key) = (SiteState::Revoked, None, None);
+            // Whoever joins next has not been trusted.
+            site.gap = site.gap.map(|gap| Gap { messages: None, choice: None, ..gap });
         }
         SiteChange::Contact { key, contact, settled } => {
             if site.key != Some(key) {
@@ -388,7 +409,8 @@ pub(super) fn check_command(tx: &Tx<'_>, command: &Command) -> Result<(), Refusa
 pub(crate) fn pause_all(tx: &mut Tx<'_>) -> Result<(), Fault> {
     for (name, site) in all(tx)? {
         let state = if site.state == SiteState::Joined { SiteState::Paused } else { site.state };
-        put(tx, &name, &Site { state, invitation: None, ..site })?;
+        let gap = (site.contact.at_ms > 0).then(|| Gap::of_restore(tx, site.gap)).transpose()?;
+        put(tx, &name, &Site { state, invitation: None, gap, ..site })?;
     }
     Ok(())
 }

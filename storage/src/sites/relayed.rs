@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::copies::{self, NewCopy};
 use super::registry::{self, Secret, Site, SiteState};
 use super::{
-    Action, Content, Lost, MessageId, NewGroup, Origin, Outcome, Position, Request, Text,
-    advance_logical_time, keys, rejection_of, require,
+    Action, Choice, Content, Lost, MessageId, NewGroup, Origin, Outcome, Position, Request, Text,
+    advance_logical_time, gap, keys, rejection_of, require,
 };
 use crate::command::{Attempt, Reach, Rejection, Reply};
 use crate::conversations::create::{self, NewConversation};
@@ -64,8 +64,13 @@ pub(crate) fn apply(tx: &mut Tx<'_>, relayed: Relayed) -> Result<Reply, Refusal>
     let is_next =
         |it: &Site| (it.state, it.key, it.position) == (SiteState::Joined, Some(key), after);
     let mut site = registry::site(tx, &name)?.filter(is_next).ok_or(Rejection::Changed)?;
+    let position = request.advance(after);
     let Request { user, conversation, at_ms, action, lost } = request;
-    let position = after.after(&user, &conversation, at_ms);
+    if let Action::Recover(message) = action {
+        site.gap.filter(|it| it.choice == Some(Choice::Trust)).ok_or(Rejection::Changed)?;
+        let _ = rejection_of(gap::recover(tx, &name, (&user, &conversation, at_ms), message))?;
+        return Ok(Reply::Done);
+    }
     let writer = Writer { site: (&name, &site), user: &user, id: &conversation, at_ms };
     let outcome = match verdict {
         _ if planted::is(Bug::PositionWithoutWrite) && position.count.is_multiple_of(23) => None,
@@ -113,7 +118,11 @@ fn forbidden(reason: &str) -> Refusal {
     Rejection::Forbidden(reason.to_owned()).into()
 }
 
-fn check_text(tx: &Tx<'_>, text: &Text, content: Option<&Content>) -> Result<(), Rejection> {
+pub(super) fn check_text(
+    tx: &Tx<'_>,
+    text: &Text,
+    content: Option<&Content>,
+) -> Result<(), Rejection> {
     let Text { body, mentions, data, .. } = text;
     let extras = Extras { mentions: mentions.clone(), data: data.clone(), ..Extras::default() };
     let content_type = content.and_then(|it| it.content_type.as_deref());
@@ -143,7 +152,7 @@ impl Writer<'_> {
         self.check_person(tx)?;
         awaited::check(action.files())?;
         match action {
-            Action::Nothing => {}
+            Action::Nothing | Action::Recover(_) => {}
             Action::Send { seq, hash, peer, content } => {
                 let id = MessageId { place: self.site.0.clone(), seq, hash };
                 return self.send(tx, id, peer.as_ref(), content);
@@ -264,7 +273,7 @@ impl Writer<'_> {
             )?;
         }
         if let Some(peer) = peer {
-            self.open_direct(tx, peer)?;
+            open_direct(tx, (self.user, self.id), peer)?;
         }
         let (head, _) = self.permit(tx, Right::Write)?;
         let mut content = content;
@@ -288,6 +297,7 @@ impl Writer<'_> {
             sender: deletion.as_ref().map_or(self.user, |it| &it.successor),
             origin: Origin { id, written_at_ms: self.written_at_ms(tx), is_refused: false },
             content,
+            source: self.site.0,
             at_ms: tx.now_ms(),
             hidden_to: tx.pre_join_hidden_to(self.id, head.terms, self.user)?,
         };
@@ -334,21 +344,6 @@ impl Writer<'_> {
         Ok(file.map_or(Ok(()), |file| awaited::fetch(tx, &file, &holder))?)
     }
 
-    /// Creates the direct conversation if the hub lacks it.
-    fn open_direct(self, tx: &mut Tx<'_>, peer: &UserId) -> Result<(), Refusal> {
-        if tx.head(self.id)?.is_some_and(|head| !head.deleted) {
-            return Ok(());
-        }
-        let derived = ConversationId::direct(self.user, peer);
-        if tx.user(peer)?.is_none()
-            || create::direct_id(tx, derived, [self.user, peer])? != *self.id
-        {
-            return Err(forbidden("this conversation has to start at the hub"));
-        }
-        create::find_or_create_direct(tx, self.user, NewConversation::direct(self.user, peer))?;
-        Ok(())
-    }
-
     fn edit(self, tx: &mut Tx<'_>, id: &MessageId, text: Text) -> Result<(), Refusal> {
         check_text(tx, &text, None)?;
         let old = self.target(tx, id)?.ok_or_else(no_message)?;
@@ -377,7 +372,7 @@ impl Writer<'_> {
             }
         }
         if header.kind == ConversationKind::Direct {
-            return self.open_direct(tx, others.first().unwrap_or(self.user));
+            return open_direct(tx, (self.user, self.id), others.first().unwrap_or(self.user));
         }
         if tx.head(self.id)?.is_some() {
             return Ok(());
@@ -410,6 +405,23 @@ impl Writer<'_> {
             created
         })
     }
+}
+
+/// Creates a user's direct conversation if the hub lacks it.
+pub(super) fn open_direct(
+    tx: &mut Tx<'_>,
+    (user, id): (&UserId, &ConversationId),
+    peer: &UserId,
+) -> Result<(), Refusal> {
+    if tx.head(id)?.is_some_and(|head| !head.deleted) {
+        return Ok(());
+    }
+    let derived = ConversationId::direct(user, peer);
+    if tx.user(peer)?.is_none() || create::direct_id(tx, derived, [user, peer])? != *id {
+        return Err(forbidden("this conversation has to start at the hub"));
+    }
+    create::find_or_create_direct(tx, user, NewConversation::direct(user, peer))?;
+    Ok(())
 }
 
 fn no_message() -> Rejection {

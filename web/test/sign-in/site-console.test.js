@@ -128,3 +128,32 @@ test('two consoles join a site, show its backlog and refusals, and end it', asyn
   await aboard.locator('.refusal').waitFor()
   await audit(aboard, 'sites-site')
 })
+
+test('the console of a restored hub asks what becomes of the messages that only a site has', async () => {
+  const mine = await Cluster.start(1)
+  after(() => mine.stop())
+  await mine.upgraded()
+  const urls = [`https://${hub.addresses[0]}`]
+  const { invitation } = await hub.call('POST', '/v1/sites/mine/invitation', { urls })
+  await hub.call('POST', '/v1/sites/mine/people', { users: ['ben'] })
+  await mine.call('PUT', '/v1/hub', { invitation })
+  /** @param {Cluster} cluster */
+  const hasLost = async (cluster) =>
+    JSON.stringify(await cluster.act('ben', 'history', { conversation }).catch(() => '')).includes('Lost')
+  await hub.backUp()
+  await hub.act('cleo', 'send', { conversation, body: 'Lost' })
+  await until('the site has it', () => hasLost(mine))
+  await hub.restore()
+  await until('the site has counted', async () => (await recorded()).lost?.count === 1)
+
+  const page = await visit(browser, (await hub.call('POST', '/v1/links', { page: 'console' })).url)
+  await page.getByRole('link', { name: 'Sites' }).click()
+  await press(page, 'Resume… mine')
+  await dialog(page)
+    .getByText(/only the site still has: .?1/)
+    .waitFor()
+  await audit(page, 'sites-resume')
+  await dialog(page).getByLabel('Take them back').check()
+  await confirm(page, 'Resume')
+  await until('the hub has it again', () => hasLost(hub))
+})

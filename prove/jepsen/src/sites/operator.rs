@@ -58,7 +58,10 @@ pub(super) async fn add_people(
 pub(super) async fn act_on_status(company: &Company) -> anyhow::Result<()> {
     for Status { name, .. } in status(&company.hub).await?.iter().filter(|it| it.state == "paused")
     {
-        company.hub.call(Method::POST, &format!("/v1/sites/{name}/resume"), None).await?;
+        company
+            .hub
+            .call(Method::POST, &format!("/v1/sites/{name}/resume?lost=trust"), None)
+            .await?;
     }
     for site in &company.sites {
         // A cut can lose the response to a join, after which the hub knows only the new credential.

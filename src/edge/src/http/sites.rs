@@ -50,8 +50,9 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Remove people from a site")
             .ok(200, "The site")
             .errors(&[404]),
-        post(RESUME_PATH, "resumeSite", bind!(sites.resume(&by, &path)))
+        post(RESUME_PATH, "resumeSite", bind!(sites.resume(&by, &path, query)))
             .summary("Continue a site after a restore of the hub, and clear its findings")
+            .details("Without `lost`, it is refused if the site has counted messages that the hub has lost. A site that counts some later pauses again.")
             .ok(200, "The site")
             .errors(&[404]),
         post(REVOKE_PATH, "revokeSite", bind!(sites.revoke(&by, &path)))

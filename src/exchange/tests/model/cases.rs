@@ -8,6 +8,7 @@ mod conversations;
 mod hidden;
 mod retention;
 mod repairs;
+mod restored_hub;
 mod limits;
 mod changes;
 mod positions;

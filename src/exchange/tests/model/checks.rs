@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use roost_exchange::hub::Profiles as _;
 use roost_exchange::{Answer, Call};
-use roost_storage::messages::{HistoryRange, Message};
+use roost_storage::messages::{HistoryRange, Message, NOTICE_TYPE};
 use roost_storage::model::{ConversationId, SiteId, UserId};
 use roost_storage::reactions::Reacting;
 use roost_storage::sites::{Action, Item, MessageId, Outcome, RefusedAction, Request};
@@ -116,6 +116,28 @@ impl World {
                     || is_same(content.clone().unwrap().text.body),
                 "promise 3: the hub has {copy:?} for {request:?}"
             );
+        }
+    }
+
+    /// A trusted site's copy is at the hub once, unless its sender or its conversation rules that out.
+    pub(crate) fn check_recovered(&mut self, site: usize, request: &Request) {
+        let Request { user, conversation, action: Action::Recover(offered), .. } = request else {
+            return;
+        };
+        let id = MessageId { place: SiteId::hub(), seq: offered.seq, hash: offered.hash };
+        let mut copies = stored(&self.hub, conversation);
+        copies.retain(|it| MessageId::of(it, &SiteId::hub()) == id);
+        let people = self.hub.view(|view| view.site_people(&self.sites[site].name));
+        let is_due = !self.members_among(&people, conversation).is_empty()
+            && self
+                .hub
+                .view(|view| Ok(view.has_user(user)? && view.deleted_to_ms(user)?.is_none()));
+        assert!(
+            copies.len() == 1 || copies.is_empty() && !is_due,
+            "promise 3: the hub has {copies:?} for {request:?}"
+        );
+        if copies.is_empty() {
+            self.unrecovered.insert(id);
         }
     }
 
@@ -290,7 +312,16 @@ impl World {
                 }
             }
         }
-        for (message, copy) in here.iter().filter(|_| !lost) {
+        // What was written at a restored hub has returned, or was discarded, apart from the lines about changes.
+        let mut lines = stored(node, id);
+        lines.retain(|it| it.content_type.as_deref() == Some(NOTICE_TYPE));
+        let is_settled = |it: &MessageId| {
+            it.place == SiteId::hub()
+                && (id.is_derived() || !self.has_nested_gap)
+                && !self.unrecovered.contains(it)
+                && lines.iter().all(|line| MessageId::of(line, name) != *it)
+        };
+        for (message, copy) in here.iter().filter(|(it, _)| !lost || is_settled(it)) {
             // The hub tells nothing about what none of the site's people may read.
             let is_hidden =
                 self.hub.view(|view| view.seq_of(id, message)).is_some_and(|seq| seq < first);

@@ -8,7 +8,7 @@ use roost_storage::files::{
     Attachment, Due, FileCommand, FileId, Holder, Keeping, MAX_PART_BYTES, Part, Upload,
 };
 use roost_storage::model::{ConversationId, SiteId, UserId};
-use roost_storage::sites::{Item, RefusedAction, SiteChange};
+use roost_storage::sites::{Item, MessageState, RefusedAction, SiteChange};
 
 use crate::link::Shared;
 use crate::node::Node;
@@ -128,9 +128,12 @@ impl World {
         };
         let mut messages = self.conversations.iter().flat_map(|id| {
             crate::checks::stored(&self.hub, id).into_iter().filter(|message| {
-                message
-                    .origin()
-                    .is_some_and(|it| it.id.place == *name && !was_recalled(id, it.id.seq))
+                // The steps of its sender's deletion may not have reached it yet.
+                let copy = self.hub.view(|view| view.message_copy(id, message, self.hub.now_ms));
+                matches!(copy.state, MessageState::Written { content: Some(_), .. })
+                    && message
+                        .origin()
+                        .is_some_and(|it| it.id.place == *name && !was_recalled(id, it.id.seq))
             })
         });
         let is_live =

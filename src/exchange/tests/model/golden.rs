@@ -16,9 +16,9 @@ use roost_storage::model::ConversationId;
 use roost_storage::relations::{Relation, RelationUpdate};
 use roost_storage::retention::{DefaultRetention, Retention};
 use roost_storage::sites::{
-    Action, Arrival, Change, Content, Erasure, Fill, Header, Holding, Item, Lost, MemberState,
-    MessageCopy, MessageId, MessageState, Moment, NewGroup, Outcome, Person, Position, Progress,
-    Request, Roster, Stage, Subject, Text, Trouble, Want,
+    Action, Arrival, Change, Choice, Content, Cutoff, Erasure, Fill, Gap, Header, Holding, Item,
+    Lost, MemberState, MessageCopy, MessageId, MessageState, Moment, NewGroup, Outcome, Person,
+    Position, Progress, Recovered, Request, Roster, Stage, Subject, Text, Trouble, Want,
 };
 use roost_storage::store::Mark;
 use roost_storage::users::{Deletion, UserKind};
@@ -32,6 +32,11 @@ const POSITION: Position = Position { count: 7, hash: 300 };
 const MOMENT: Moment = Moment { at_ms: 300, logical: 9 };
 const FILE: FileId = FileId([7; 16]);
 const MARK: Mark = Mark { epoch: 11, at: 12 };
+const GAP: Gap = Gap {
+    cutoff: Cutoff { at_ms: 300, next_number: 2 },
+    messages: Some(3),
+    choice: Some(Choice::Trust),
+};
 const MEMBER: MemberState = MemberState { role: Role::Muted, muted_ms: 300, after: 7 };
 
 /// One `name hex` line each.
@@ -162,6 +167,7 @@ fn call() -> Call {
         awaited: Some((FILE, 300)),
         upload: Some(Chunk::Later),
         download: Some(Download { at: (FILE, 2), max_bytes: 300, shown_by }),
+        gap: Some(GAP),
     }
 }
 
@@ -177,7 +183,9 @@ fn up(vectors: &mut Vectors) {
         Create(Box::new(NewGroup { header: *header(), members: vec![user("bob")] })),
         Erased(id(7)),
         Change(Box::new(Change::Leave)),
+        Recover(Recovered { seq: 7, hash: 300, peer: Some(user("bob")), content: Some(content()) }),
     }
+    variants! { vectors, Choice: Trust, Discard }
     let update = RelationUpdate {
         blocks: Some(true),
         remark: Some("Al".into()),
@@ -229,11 +237,13 @@ fn down(vectors: &mut Vectors) {
             moment: Some(MOMENT),
             awaited: Some((FILE, 300)),
             download: Some(Chunk::Never),
+            gap: Some(GAP),
+            has_taken_all: true,
         },
     );
     variants! { vectors, Outcome: Adjusted, Refused { reason: "why".into(), keeps_text: true }, Lost }
     variants! { vectors, Arrival: InOrder, Changed, Asked }
-    variants! { vectors, Trouble: Diverged, Revoked, Paused, Outdated }
+    variants! { vectors, Trouble: Diverged, Revoked, Paused(Some(GAP.cutoff)), Outdated }
     variants! { vectors, MessageState:
         Unchanged,
         Written { sender: user("bob"), written_at_ms: 300, content: Some(content()) },
@@ -282,7 +292,7 @@ fn items(vectors: &mut Vectors) {
         Outcome(group(), 7, Outcome::Adjusted),
         Confirm(300),
         Purge(group()),
-        Contact(Some(Trouble::Paused)),
+        Contact(Some(Trouble::Paused(None))),
         ErasuresAfter(300),
         Withheld(group(), (2, 300)),
         Read(group(), bob(), 300),
@@ -292,6 +302,7 @@ fn items(vectors: &mut Vectors) {
         Fetch(FILE, Holder::Profile(bob())),
         PassOver(FILE, Holder::Profile(bob())),
         Uploaded(300),
+        Discard(group(), 300),
     }
 }
 
@@ -304,6 +315,8 @@ fn the_link_keeps_its_bytes() {
     // Both sides compute these, and compare them.
     vectors.add("Position::after", &POSITION.after(&user("bob"), &group(), 300));
     vectors.add("Roster::hash", &Roster::default().hash());
+    // `apply` compares this with the step in the log.
+    vectors.add("Item::step_after", &Item::Cursor(7).step_after(300));
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/link.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {
@@ -325,7 +338,7 @@ fn a_message_of_another_version_or_above_its_limit_is_not_read() {
 #[test]
 fn an_unknown_item_is_never_skipped() {
     let answer =
-        |item: u8| wire::encode(&(POSITION, 0_u8, vec![(item, 7_u8)], None::<Moment>, [0_u8; 2]));
+        |item: u8| wire::encode(&(POSITION, 0_u8, vec![(item, 7_u8)], None::<Moment>, [0_u8; 4]));
     assert_eq!(wire::decode::<Answer>(&answer(17), 99).unwrap().items, [Item::Cursor(7)]);
     assert_eq!(wire::decode::<Answer>(&answer(200), 99), None);
 }

@@ -2,15 +2,15 @@
 
 use rand::RngExt as _;
 use roost_exchange::hub::{self, Profiles};
-use roost_exchange::site::{self, Known, Outgoing, Step};
+use roost_exchange::site::{self, Known, Outgoing, Received, Step};
 use roost_exchange::{Answer, Call, wire};
 use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::model::UserId;
-use roost_storage::sites::{Action, Outcome, Relayed, SiteState, Trouble};
+use roost_storage::sites::{Action, Outcome, Relayed, Trouble};
 use roost_storage::store::View;
 
-use crate::world::World;
+use crate::world::{Site, World};
 
 /// Only those who share a conversation read each other's profiles.
 pub(crate) struct Shared;
@@ -31,8 +31,8 @@ impl World {
     }
 
     pub(crate) fn exchange(&mut self, site: usize, has_faults: bool) {
-        let (node, known) =
-            (&self.sites[site].node, (self.sites[site].known, self.sites[site].uploads));
+        let Site { node, known, uploads, recovery, .. } = &self.sites[site];
+        let known = (*known, *uploads, recovery.clone());
         let mut outgoing = match node.view(|view| site::step(view, known, node.now_ms)).unwrap() {
             Step::Apply(commands) => {
                 self.commit(site, commands, has_faults);
@@ -59,10 +59,13 @@ impl World {
             self.finish_transfers(site, &outgoing, answer);
         }
         let node = &self.sites[site].node;
-        let (commands, known) =
+        let Received { commands, known, recovery } =
             node.view(|view| site::receive(view, &outgoing, answer, node.now_ms));
         let is_whole = self.commit(site, commands, has_faults);
         self.sites[site].known = if is_whole { known } else { Known::Nothing };
+        if is_whole {
+            self.sites[site].recovery = recovery;
+        }
     }
 
     /// Returns whether all were committed.
@@ -96,11 +99,15 @@ impl World {
     ) -> Option<Result<Answer, Trouble>> {
         let (name, key) = (&sent.link.name, sent.link.key);
         let record = self.hub.view(|view| view.site(name)).unwrap();
-        match record.state {
-            _ if record.key != Some(key) => return Some(Err(Trouble::Revoked)),
-            SiteState::Paused => return Some(Err(Trouble::Paused)),
-            _ => {}
+        if record.key != Some(key) {
+            return Some(Err(Trouble::Revoked));
         }
+        hub::count((name, &record), &call).into_iter().for_each(|command| self.hub.must(command));
+        let record = self.hub.view(|view| view.site(name)).unwrap();
+        let has_taken_all = match hub::admit(&record, &mut call) {
+            Ok(keeps_requests) => keeps_requests,
+            Err(trouble) => return Some(Err(trouble)),
+        };
         for (after, mut request) in hub::new_requests(&record, &mut call) {
             if self.fails(has_faults) {
                 return None;
@@ -110,7 +117,10 @@ impl World {
             let relayed =
                 Relayed { site: name.clone(), key, after, request: request.clone(), verdict };
             self.hub.must(Command::FromSite(Box::new(relayed)));
-            self.check_outcome(site, after.count + 1, &request);
+            match request.action {
+                Action::Recover(_) => self.check_recovered(site, &request),
+                _ => self.check_outcome(site, after.count + 1, &request),
+            }
         }
         self.take_upload(site, &call);
         for command in self.hub.view(|view| hub::reads(view, name, &call, self.hub.now_ms)) {
@@ -126,6 +136,7 @@ impl World {
         let mut answer = self.hub.view(|view| {
             hub::answer(view, (name, &record), &call, (&Shared, &self.hub.concerns), now_ms)
         });
+        answer.has_taken_all = has_taken_all;
         answer.download = call.download.as_ref().map(|download| self.supply(site, download));
         let answer = wire::decode(&wire::encode(&answer), wire::MAX_ANSWER_BYTES).unwrap();
         self.check_answer(site, &call, &answer);

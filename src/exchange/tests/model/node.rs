@@ -76,10 +76,14 @@ impl Node {
     }
 
     pub(crate) fn run(&mut self, command: Command) -> Outcome {
+        self.run_entry(vec![command])
+    }
+
+    /// Returns the last command's outcome.
+    pub(crate) fn run_entry(&mut self, commands: Vec<Command>) -> Outcome {
         self.now_ms += 3;
-        let traced = TRACES.then(|| format!("{:?} {command:?}", self.view(|view| view.place())));
-        let entry =
-            codec::encode_batch(&Batch { at_ms: self.now_ms, commands: vec![command] }).unwrap();
+        let traced = TRACES.then(|| format!("{:?} {commands:?}", self.view(|view| view.place())));
+        let entry = codec::encode_batch(&Batch { at_ms: self.now_ms, commands }).unwrap();
         let position = LogPosition { term: 1, index: self.log.len() as u64 };
         let mut applied = self.store.apply(position, Payload::Batch(&entry)).unwrap();
         self.log.push(entry);

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use roost_exchange::Answer;
-use roost_exchange::site::{Known, Outgoing, Uploads};
+use roost_exchange::site::{Known, Outgoing, Recovery, Uploads};
 use roost_storage::command::Command;
 use roost_storage::model::{ConversationId, SiteId, UserId};
-use roost_storage::sites::{Link, MessageId, Secret, SiteChange, Trouble};
+use roost_storage::sites::{Choice, Link, MessageId, Secret, SiteChange, Trouble};
 use roost_storage::store::MetadataKey;
 
 use crate::node::{Node, TRACES};
@@ -28,6 +28,7 @@ pub(crate) struct Site {
     pub(crate) node: Node,
     pub(crate) known: Known,
     pub(crate) uploads: Uploads,
+    pub(crate) recovery: Option<Recovery>,
     /// An answer that is on its way.
     pub(crate) late: Option<(Outgoing, Result<Answer, Trouble>)>,
     /// The body of each message's last edit here.
@@ -50,6 +51,10 @@ pub(crate) struct World {
     /// Counts the writes, for texts and client IDs.
     pub(crate) count: u64,
     pub(crate) was_hub_restored: bool,
+    /// Whether a backup of the hub had an open gap. A site then takes the groups since the earlier restore for lost.
+    pub(crate) has_nested_gap: bool,
+    /// The hub's own messages that a site has offered, and that the hub could not take back.
+    pub(crate) unrecovered: BTreeSet<MessageId>,
     pub(crate) was_site_restored: bool,
 }
 
@@ -65,6 +70,7 @@ impl World {
             node: Node::new(epoch, now_ms),
             known: Known::Nothing,
             uploads: Uploads::Unknown,
+            recovery: None,
             late: None,
             edits: BTreeMap::new(),
             refused: BTreeSet::new(),
@@ -83,6 +89,8 @@ impl World {
             seen,
             count,
             was_hub_restored,
+            has_nested_gap: false,
+            unrecovered: BTreeSet::new(),
             was_site_restored,
         };
         for (site, people) in [["ann", "bob", "cat"], ["cat", "dan", "eve"]].into_iter().enumerate()
@@ -148,10 +156,10 @@ impl World {
             eprintln!("restore {place:?} to {entries} entries");
         }
         *node = Node::of(node.log[..entries].to_vec(), node.now_ms);
-        node.must(Command::BeginEpoch { id: epoch });
-        if !is_clone {
-            node.must(Command::Restored(skip));
-        }
+        let has_gap = node.view(|view| view.sites()).iter().any(|(_, it)| it.gap.is_some());
+        let restored = (!is_clone).then_some(Command::Restored(skip));
+        let commands = [Command::BeginEpoch { id: epoch }].into_iter().chain(restored);
+        node.run_entry(commands.collect()).unwrap();
         for (index, site) in self.sites.iter_mut().enumerate() {
             if place.is_none_or(|place| place == index) {
                 site.refused.clear();
@@ -159,8 +167,10 @@ impl World {
             }
             if place == Some(index) {
                 (site.known, site.uploads, site.late) = (Known::Nothing, Uploads::Unknown, None);
+                site.recovery = None;
             }
         }
+        self.has_nested_gap |= has_gap;
         self.was_hub_restored |= place.is_none();
         self.was_site_restored |= place.is_some();
     }
@@ -183,7 +193,10 @@ impl World {
                 172..180 => is_up[site] ^= true,
                 180..188 => drop(world.node(place).work()),
                 188..192 => drop(world.node(place).store.checkpoint().unwrap()),
-                192 => world.node(place).restart(),
+                192 => {
+                    world.node(place).restart();
+                    place.into_iter().for_each(|site| world.sites[site].recovery = None);
+                }
                 193..195 if restores_sites => {
                     let Site { joined_at, node, .. } = &world.sites[site];
                     let entries = world.rng.random_range(*joined_at..=node.log.len());
@@ -210,7 +223,11 @@ impl World {
     /// Does what the site's finding says.
     fn repair(&mut self, site: usize) {
         match self.link(site).trouble {
-            Some(Trouble::Paused) => drop(self.change_site(site, SiteChange::Resume)),
+            Some(Trouble::Paused(_)) => {
+                let choice =
+                    [None, Some(Choice::Trust), Some(Choice::Discard)][self.rng.random_range(0..3)];
+                drop(self.change_site(site, SiteChange::Resume(choice)));
+            }
             Some(trouble) => {
                 assert!(
                     self.was_site_restored || self.was_hub_restored,

@@ -100,6 +100,15 @@ pub(super) async fn show(Inquiry { json, target }: &Inquiry) -> anyhow::Result<(
         matches!(it.state, SiteState::Paused | SiteState::Diverged | SiteState::Outdated)
             || it.state == SiteState::Revoked && all.hub.is_some()
     };
+    for site in &all.sites {
+        if let Some(count) = site.lost.and_then(|lost| lost.count) {
+            say!(
+                "messages that this hub has lost, and {} still has: {}",
+                text(&site.name),
+                number(count)
+            );
+        }
+    }
     if all.sites.iter().any(is_stopped) {
         note!("a link has stopped; `roost status` says what to do");
     }

@@ -3,12 +3,13 @@
 use super::{Kind, Record, creation_of, last_unconfirmed, record};
 use crate::Fault;
 use crate::legal_holds::Loss;
-use crate::members::query::MemberLookup;
-use crate::model::{SiteId, UserId};
+use crate::members::query::MemberLookup as _;
+use crate::model::{ConversationId, SiteId, UserId};
 use crate::retention::retained::Retained as _;
 use crate::sites::registry::numbered;
 use crate::sites::{Action, Link, Lost, MessageId, Request, copies, holds, keys};
 use crate::store::View;
+use crate::store::lookup::Lookup;
 
 impl View<'_> {
     /// The next unconfirmed requests, with their messages as they are now. They end once they have `max_bytes`.
@@ -65,7 +66,7 @@ impl View<'_> {
             Kind::Send if is_shown || message.is_recalled() && message.origin().is_none() => {
                 let content = copies::content_of(self, (id, place), &message, now_ms)?;
                 let MessageId { seq, hash, .. } = message_id;
-                Some(Action::Send { seq, hash, peer: self.peer(record)?, content })
+                Some(Action::Send { seq, hash, peer: peer(self, &record.user, id)?, content })
             }
             Kind::Edit if is_shown => Some(Action::Edit(message_id, copies::text_of(&message))),
             Kind::React(reaction, on) if is_shown => {
@@ -87,18 +88,24 @@ impl View<'_> {
         let last = last.map(|number| record(self, number)).transpose()?.flatten();
         let lost = send.lost.clone().or(last.and_then(|it| it.lost));
         let Some(MessageId { seq, hash, .. }) = lost.map(|it| it.id) else { return Ok(None) };
-        Ok(Some(Action::Send { seq, hash, peer: self.peer(send)?, content: None }))
+        Ok(Some(Action::Send {
+            seq,
+            hash,
+            peer: peer(self, &send.user, &send.conversation)?,
+            content: None,
+        }))
     }
+}
 
-    /// The other user of a pair's conversation.
-    fn peer(
-        &self,
-        Record { user, conversation: id, .. }: &Record,
-    ) -> Result<Option<UserId>, Fault> {
-        if !id.is_derived() {
-            return Ok(None);
-        }
-        let members = MemberLookup::members_after(self, id, None, 2)?;
-        Ok(members.into_iter().map(|it| it.0).find(|it| it != user).or(Some(user.clone())))
+/// The other user of a pair's conversation.
+pub(in crate::sites) fn peer(
+    store: &impl Lookup,
+    user: &UserId,
+    id: &ConversationId,
+) -> Result<Option<UserId>, Fault> {
+    if !id.is_derived() {
+        return Ok(None);
     }
+    let members = store.members_after(id, None, 2)?;
+    Ok(members.into_iter().map(|it| it.0).find(|it| it != user).or(Some(user.clone())))
 }

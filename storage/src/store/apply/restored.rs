@@ -16,6 +16,8 @@ use crate::{Fault, planted};
 
 pub(crate) fn begin(tx: &mut Tx<'_>, skip: u64) -> Result<Reply, Refusal> {
     let skip = if planted::is(Bug::RestoreReusesIds) { 0 } else { skip.min(MAX_SKIPPED_IDS) };
+    // First, since it records the counters of the backup.
+    crate::sites::registry::pause_all(tx)?;
     let active = tx.ledger.state.versioned.version;
     for &(kind, _) in ID_COUNTERS.iter().filter(|(_, since)| *since <= active) {
         let counter = keys::key_for(kind, "", "");
@@ -25,7 +27,6 @@ pub(crate) fn begin(tx: &mut Tx<'_>, skip: u64) -> Result<Reply, Refusal> {
     metadata::forget_all(tx, keys::all_origins())?;
     metadata::forget_all(tx, keys::all_unsettled_batches())?;
     crate::users::sign_in::end_invitations(tx)?;
-    crate::sites::registry::pause_all(tx)?;
     crate::files::backups::put_holds(tx, &Default::default())?;
     // A running round was planned for a disk of the old cluster.
     let version = tx.eviction()?.version;

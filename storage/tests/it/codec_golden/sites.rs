@@ -5,8 +5,8 @@ use roost_storage::files::FileId;
 use roost_storage::messages::Extras;
 use roost_storage::model::SiteId;
 use roost_storage::sites::{
-    Action, Contact, Item, Link, MessageId, Moment, Origin, Outcome, Place, Position, Refused,
-    RefusedAction, Relayed, Request, Site, SiteChange, SiteState, Trouble,
+    Action, Choice, Contact, Cutoff, Gap, Item, Link, MessageId, Moment, Origin, Outcome, Place,
+    Position, Refused, RefusedAction, Relayed, Request, Site, SiteChange, SiteState, Trouble,
 };
 use roost_storage::store::Mark;
 
@@ -14,6 +14,11 @@ use super::{Vectors, group, members, user};
 
 const POSITION: Position = Position { count: 7, hash: 300 };
 const MOMENT: Moment = Moment { at_ms: 300, logical: 9 };
+const GAP: Gap = Gap {
+    cutoff: Cutoff { at_ms: 300, next_number: 2 },
+    messages: Some(3),
+    choice: Some(Choice::Trust),
+};
 const CONTACT: Contact = Contact {
     at_ms: 300,
     cursor: 2,
@@ -63,7 +68,7 @@ pub(super) fn join() -> Command {
         roster: 14,
         erasures: Some(15),
         contact_ms: 16,
-        trouble: Some(Trouble::Paused),
+        trouble: Some(Trouble::Paused(None)),
         skipped: 17,
     }))
 }
@@ -82,11 +87,12 @@ pub(super) fn values(vectors: &mut Vectors) {
             Join: SiteChange::Join { invitation, key, position: Some(POSITION) },
             Add: SiteChange::Add(members()),
             Remove: SiteChange::Remove(members()),
-            Resume: SiteChange::Resume,
+            Resume: SiteChange::Resume(Some(Choice::Discard)),
             Revoke: SiteChange::Revoke,
             Contact: SiteChange::Contact { key, contact: CONTACT, settled: Some(MOMENT) },
             Forget: SiteChange::Forget,
             Lacks: SiteChange::Lacks(FileId([7; 16])),
+            Count: SiteChange::Count(GAP),
         }
     );
     variants!(
@@ -130,6 +136,7 @@ pub(super) fn values(vectors: &mut Vectors) {
         contact: CONTACT,
         refused: 5,
         warn_after_ms: 6,
+        gap: Some(GAP),
     };
     vectors.add("Site", &site);
     let refused = Refused {

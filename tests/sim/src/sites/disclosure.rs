@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use roost_exchange::{Answer, Call, wire};
 use roost_storage::Fault;
 use roost_storage::model::{ConversationId, SiteId, UserId};
-use roost_storage::sites::Item;
+use roost_storage::sites::{Item, Trouble};
 use roost_storage::store::View;
 
 use crate::reference::Observer;
@@ -105,8 +105,8 @@ impl Disclosure {
     /// Takes the bytes of a call and of its answer.
     pub(super) fn record(&self, entries: RangeInclusive<u64>, call: &[u8], answer: &[u8]) {
         let call: Option<Call> = wire::decode(call, wire::MAX_CALL_BYTES);
-        let answer: Option<Option<Answer>> = wire::decode(answer, wire::MAX_ANSWER_BYTES);
-        let Some((call, answer)) = call.zip(answer.flatten()) else {
+        let answer: Option<Result<Answer, Trouble>> = wire::decode(answer, wire::MAX_ANSWER_BYTES);
+        let Some((call, answer)) = call.zip(answer.and_then(Result::ok)) else {
             return self.trace.violate("promise 8", "the hub has no answer for a call");
         };
         self.trace.line(&format!(

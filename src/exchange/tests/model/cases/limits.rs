@@ -100,7 +100,7 @@ fn what_needs_the_hub_is_refused_at_a_site() {
         Command::DeleteConversation { conversation: conversation() },
         Command::ChangeAccess { user: bob(), change: AccessChange::Suspend(true), by_admin: true },
         Command::SetMetadata { about: MetadataKey::policies(), value },
-        Command::Site { site: "boat".parse().unwrap(), change: Box::new(SiteChange::Resume) },
+        Command::Site { site: "boat".parse().unwrap(), change: Box::new(SiteChange::Resume(None)) },
     ];
     for command in commands {
         let cause = world.node(SHIP).run(command.clone()).err().and_then(|why| why.cause());

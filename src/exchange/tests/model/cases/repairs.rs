@@ -4,7 +4,7 @@ use roost_exchange::site::{self, Step};
 use roost_storage::command::{Command, Rejection};
 use roost_storage::messages::Revision;
 use roost_storage::model::UserId;
-use roost_storage::sites::{Place, SiteChange, SiteState, Trouble};
+use roost_storage::sites::{Place, SiteChange, Trouble};
 use roost_storage::users::AccessChange;
 
 use super::{HUB, MINE, SHIP, crew};
@@ -47,7 +47,7 @@ fn a_reinstalled_site_fills_and_the_hub_says_since_when_writes_may_be_lost() {
     world.converge();
     world.assert_everywhere(&id, &["relayed", "again"]);
     assert!((written_ms - 20_000..=written_ms).contains(&world.ship().lost_since_ms.unwrap()));
-    world.change_site(0, SiteChange::Resume).unwrap();
+    world.change_site(0, SiteChange::Resume(None)).unwrap();
     assert_eq!(world.ship().lost_since_ms, None);
 }
 
@@ -65,43 +65,12 @@ fn a_clone_stops_and_with_a_new_invitation_offers_its_messages_once() {
     assert!(world.ship().contact.stopped_at_ms.is_some());
     assert_eq!(world.texts(HUB, &id), ["both", "original"]);
     world.say(SHIP, "bob", &id, "still served");
-    world.change_site(0, SiteChange::Resume).unwrap();
+    world.change_site(0, SiteChange::Resume(None)).unwrap();
     assert_eq!(world.ship().contact.stopped_at_ms, None);
     world.join(0);
     world.converge();
     assert_eq!(world.texts(MINE, &id), ["both", "original", "clone", "still served"]);
     assert_eq!(world.texts(SHIP, &id), ["both", "clone", "still served", "original"]);
-}
-
-#[test]
-fn a_restored_hub_pauses_its_sites_and_then_gets_their_writes_again() {
-    let (mut world, id) = crew();
-    let backup = world.hub.log.len();
-    let lost = world.group(HUB, "fay", &["ann"]);
-    world.say(HUB, "fay", &lost, "orphaned");
-    world.say(HUB, "fay", &id, "only at the sites");
-    world.converge();
-    world.say(SHIP, "ann", &lost, "not discarded");
-    let own = world.group(SHIP, "ann", &["dan"]);
-    world.say(SHIP, "ann", &own, "in the ship's group");
-    world.say(SHIP, "ann", &id, "replayed");
-    world.converge();
-    world.say(SHIP, "ann", &lost, "never confirmed");
-    world.restore(HUB, backup, false);
-    world.call();
-    assert_eq!(world.ship().state, SiteState::Paused);
-    assert_eq!(world.link(0).trouble, Some(Trouble::Paused));
-    assert!(world.texts(HUB, &id).is_empty());
-    world.say(HUB, "fay", &id, "after");
-    world.converge();
-    assert_eq!(world.texts(HUB, &id), ["after", "replayed"]);
-    for place in [SHIP, MINE] {
-        assert_eq!(world.texts(place, &id), ["only at the sites", "replayed", "after"]);
-    }
-    world.assert_everywhere(&own, &["in the ship's group"]);
-    assert_eq!(world.texts(SHIP, &lost), ["orphaned", "not discarded", "never confirmed"]);
-    let refusal = world.try_say(SHIP, "ann", &lost, "more").unwrap_err().to_string();
-    assert!(refusal.contains("read-only"), "{refusal}");
 }
 
 #[test]
@@ -169,7 +138,7 @@ fn nothing_of_a_second_answer_to_the_same_call_is_applied() {
         let Some(Step::Call(sent)) = step else { panic!("no call: {step:?}") };
         let answer = world.serve(0, &sent, sent.call.clone(), false).unwrap();
         let node = &world.sites[0].node;
-        node.view(|view| site::receive(view, &sent, answer, node.now_ms)).0
+        node.view(|view| site::receive(view, &sent, answer, node.now_ms)).commands
     };
     let first = answer_after(&mut world, &["a"]);
     let second = answer_after(&mut world, &["b", "c"]);
