@@ -24,6 +24,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 const GROWTH: usize = 8;
 /// A thread that makes this many reads in an interval is not waiting for the disk.
 const CACHED_READS: usize = 40;
+/// One thread goes on reading while no more than one in so many reads takes longer than this.
+const READS_PER_SLOW_ONE: usize = 8;
+const SLOW_READ: Duration = Duration::from_micros(100);
 /// How often one record may name the next. A large group needs three rounds: its size, its members, and their queues.
 const MAX_ROUNDS: usize = 6;
 /// Bytes of entries that are read ahead of the one that waits.
@@ -77,22 +80,27 @@ pub async fn read_all(store: &Arc<Store>, reads: Vec<ColdRead>) -> io::Result<()
     threads.try_collect().await
 }
 
-/// Reads what an entry needs, and with it what those behind it in the log need, whether or not they are committed.
+/// Reads what an entry needs. Returns whether that was quick, so that the cache still has all of it.
+///
+/// If the reads wait for the disk, it also reads what the entries behind it in the log need, whether or not they are committed.
 pub(crate) async fn for_entry(
     store: &Arc<Store>,
     log: Option<Arc<Log>>,
     entry: &Entry,
-) -> io::Result<()> {
+) -> io::Result<bool> {
     let (first, next) = (encode_entry(entry), entry.log_id.index() + 1);
     let shared = Arc::clone(store);
-    let (mut reads, mut upcoming) = host::run_blocking(move || {
+    let rest = host::run_blocking(move || {
+        if shared.read_for(&mut Upcoming::of(entry_payload(&first)), while_fast()) {
+            return None;
+        }
         // An error here is a truncation, or is found again when the entry is applied.
         let later = log.and_then(|log| log.read(next, u64::MAX, LOOKAHEAD_BYTES).ok());
         let entries = std::iter::once(&first).chain(later.iter().flatten());
         let mut upcoming = Upcoming::of(entries.filter_map(entry_payload));
-        (read_few(&shared, &mut upcoming), upcoming)
-    })
-    .await?;
+        Some((shared.reads_for(&mut upcoming), upcoming))
+    });
+    let Some((mut reads, mut upcoming)) = rest.await? else { return Ok(true) };
     for _ in 0..MAX_ROUNDS {
         if reads.is_empty() {
             break;
@@ -102,26 +110,21 @@ pub(crate) async fn for_entry(
         (reads, upcoming) =
             host::run_blocking(move || (store.reads_for(&mut upcoming), upcoming)).await?;
     }
-    Ok(())
+    Ok(false)
 }
 
-/// Makes the entries' reads on this thread while they are few and fast, since each hand-off wakes two threads. Returns the
-/// next ones.
-fn read_few(store: &Store, upcoming: &mut Upcoming) -> Vec<ColdRead> {
-    let (began, mut reads) = (Instant::now(), store.reads_for(upcoming));
-    for _ in 0..MAX_ROUNDS {
-        if reads.is_empty() || reads.len() > CACHED_READS {
-            break;
-        }
-        while let Some(read) = reads.pop() {
-            store.prefetch(&read);
-            if began.elapsed() >= CHECK_INTERVAL && !reads.is_empty() {
-                return reads;
-            }
-        }
-        reads = store.reads_for(upcoming);
+/// Permits one read after another, until too many were slow. Some are because the thread has waited for a CPU.
+fn while_fast() -> impl FnMut() -> bool {
+    let (mut previous, mut reads, mut slow) = (None::<Instant>, 0, 0);
+    move || {
+        let now = Instant::now();
+        let is_slow = previous.replace(now).is_some_and(|it| now - it > SLOW_READ);
+        // No time passes in a simulation, which must also cover the concurrent reads.
+        slow += usize::from(is_slow || host::is_simulated() && reads >= READS_PER_SLOW_ONE);
+        let is_permitted = slow <= 1 + reads / READS_PER_SLOW_ONE;
+        reads += usize::from(is_permitted);
+        is_permitted
     }
-    reads
 }
 
 #[cfg(target_os = "linux")]
@@ -131,6 +134,22 @@ mod tests {
     use std::thread;
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn one_thread_reads_until_the_reads_are_slow() {
+        let mut may_read = while_fast();
+        for read in 0..100 {
+            assert!(may_read());
+            let time = if read % READS_PER_SLOW_ONE == 7 { 50 * SLOW_READ } else { SLOW_READ / 10 };
+            tokio::time::advance(time).await;
+        }
+        let (mut may_read, mut permitted) = (while_fast(), 0);
+        for _ in 0..100 {
+            permitted += usize::from(may_read());
+            tokio::time::advance(50 * SLOW_READ).await;
+        }
+        assert_eq!(permitted, 2);
+    }
 
     #[test]
     fn a_thread_that_computes_is_runnable_and_one_that_waits_is_not() {

@@ -125,7 +125,7 @@ impl StateMachine {
     }
 
     /// Applies the leading entries that are fast and cannot block.
-    fn apply_inline(&self, chunk: &mut Chunk) -> Result<Pause, Fault> {
+    fn apply_inline(&self, chunk: &mut Chunk, mut is_prefetched: bool) -> Result<Pause, Fault> {
         let mut bytes = 0;
         while let Some((entry, _)) = chunk.front() {
             if let EntryPayload::Normal(proposal) = &entry.payload {
@@ -134,7 +134,7 @@ impl StateMachine {
             if bytes > INLINE_BYTES || !self.store().has_room() {
                 break;
             }
-            if !self.apply_first(chunk, false)? {
+            if !self.apply_first(chunk, std::mem::take(&mut is_prefetched))? {
                 return Ok(Pause::Prefetch);
             }
         }
@@ -221,12 +221,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(chunk) = chunks.next().await {
             let mut chunk = chunk.into_iter().collect::<io::Result<Chunk>>()?;
             let _step = self.activity.begin();
-            let mut pause = self.apply_inline(&mut chunk)?;
+            let mut pause = self.apply_inline(&mut chunk, false)?;
             while let Some((entry, _)) = chunk.front() {
                 let (is_cold, left) = (pause == Pause::Prefetch, chunk.len());
                 if is_cold {
-                    prefetch::for_entry(self.store(), self.log.clone(), entry).await?;
-                    pause = self.apply_inline(&mut chunk)?;
+                    let is_cached =
+                        prefetch::for_entry(self.store(), self.log.clone(), entry).await?;
+                    pause = self.apply_inline(&mut chunk, is_cached)?;
                 }
                 if chunk.len() == left {
                     let machine = self.clone();

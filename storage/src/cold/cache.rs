@@ -22,8 +22,12 @@ const REUSED_SHARE: f64 = 0.5;
 thread_local! {
     /// During a dry run, the reads that the cache has lacked.
     static LACKING: RefCell<Option<Vec<Read>>> = const { RefCell::new(None) };
+    /// Says whether a dry run may read the next key after all.
+    static PERMIT: RefCell<Option<Permit>> = const { RefCell::new(None) };
     static ENGINE_READS: Cell<u64> = const { Cell::new(0) };
 }
+
+type Permit = Box<dyn FnMut() -> bool>;
 
 /// One read from the engine.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,6 +60,26 @@ pub(crate) fn dry_run(lookups: impl FnOnce()) -> Vec<Read> {
     LACKING.set(Some(Vec::new()));
     lookups();
     LACKING.take().unwrap_or_default()
+}
+
+/// Lets the dry runs of `work` read and cache each key for which `permit` returns `true`.
+pub(crate) fn permitting<T>(permit: Permit, work: impl FnOnce() -> T) -> T {
+    /// Ends the permission, even after a panic.
+    struct End;
+
+    impl Drop for End {
+        fn drop(&mut self) {
+            PERMIT.take();
+        }
+    }
+
+    let _end = End;
+    PERMIT.set(Some(permit));
+    work()
+}
+
+pub(super) fn is_permitted() -> bool {
+    PERMIT.with_borrow_mut(|permit| permit.as_mut().is_some_and(|permit| permit()))
 }
 
 /// How many reads this thread's dry run has lacked so far.

@@ -21,7 +21,9 @@ impl Cold {
         if let Some(value) = self.cache.value(key) {
             return Ok(value);
         }
-        cache::admit(|| Read::Key(key.to_vec()))?;
+        if !cache::is_permitted() {
+            cache::admit(|| Read::Key(key.to_vec()))?;
+        }
         let epoch = self.cache.epoch();
         let value = self.engine.get(&key::stored(self.shard, key))?.map(Bytes::from);
         if is_cached {

@@ -1,14 +1,17 @@
 //! Lets a node read from the disk what an entry needs, concurrently and before the entry is applied.
 //!
 //! A [dry run](crate::cold::dry_run) of the entry's [lookups](super::needs) lists the reads that memory cannot answer. The
-//! caller makes them on many threads, and repeats both steps, since one record names the next. All of this only fills a cache:
+//! caller makes them on many threads, and repeats both steps, since one record names the next. While reads are fast, the first
+//! pass makes them itself. All of this only fills a cache:
 //! `apply` reads whatever is still missing, and has the same result.
 
+use std::cell::Cell;
+use std::rc::Rc;
 use std::sync::atomic::Ordering;
 
 use super::tx::Tx;
 use super::{Applied, Payload, Store, View, needs};
-use crate::cold::{Read, count_lacking, dry_run};
+use crate::cold::{Read, count_lacking, dry_run, permitting};
 use crate::command::{Batch, Command};
 use crate::model::LogPosition;
 use crate::{Fault, codec};
@@ -68,6 +71,26 @@ impl Store {
             };
             lacking(tx, batch, &mut until_one_lacks).is_empty()
         })
+    }
+
+    /// Like [`Self::reads_for`], but makes the reads itself while `may_read` allows. Returns whether none is left.
+    ///
+    /// That takes one pass over the lookups, where the rounds take three or more.
+    pub fn read_for(
+        &self,
+        upcoming: &mut Upcoming,
+        mut may_read: impl FnMut() -> bool + 'static,
+    ) -> bool {
+        let count = Rc::new(Cell::new(0));
+        let made = Rc::clone(&count);
+        let permit = move || {
+            let is_permitted = may_read();
+            made.update(|made| made + u64::from(is_permitted));
+            is_permitted
+        };
+        let left = permitting(Box::new(permit), || self.reads_for(upcoming));
+        self.prefetched.fetch_add(count.get(), Ordering::Relaxed);
+        left.is_empty()
     }
 
     /// The next reads that these entries need. It skips the commands that needed none before. Waits for an entry that is being applied.

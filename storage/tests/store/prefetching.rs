@@ -88,3 +88,27 @@ fn a_backlog_that_needs_more_than_a_small_cache_holds_is_not_read_again_and_agai
     let (alone, ahead) = (reads_with(1), reads_with(usize::MAX));
     assert!(ahead <= alone + alone / 4, "{ahead} reads, where {alone} are needed");
 }
+
+#[test]
+fn one_pass_reads_all_that_a_send_needs_as_far_as_it_is_permitted() {
+    let mut node = Node::new();
+    node.run(activate_version(version::NEWEST)).unwrap();
+    let id = node.group("alice", &["bob", "carol"]);
+    node.store.checkpoint().unwrap();
+    node.reopen();
+    let commands = vec![send("alice", &id, "1", "hi")];
+    let bytes = codec::encode_batch(&Batch { at_ms: 1, commands }).unwrap();
+    let (store, payload) = (&node.store, Payload::Batch(&bytes));
+    let mut permits = 0..2;
+    assert!(!store.read_for(&mut Upcoming::of([payload]), move || permits.next().is_some()));
+    assert_eq!(store.cold_reads().prefetched, 2);
+    // A range is never read in that pass.
+    let mut upcoming = Upcoming::of([payload]);
+    store.read_for(&mut upcoming, || true);
+    let ranges = store.reads_for(&mut upcoming);
+    assert!(ranges.iter().all(|it| format!("{it:?}").contains("Range")), "{ranges:?}");
+    ranges.iter().for_each(|read| store.prefetch(read));
+    assert!(store.read_for(&mut Upcoming::of([payload]), || false));
+    store.apply(node.next(), payload).unwrap();
+    assert_eq!(store.cold_reads().missed, 0);
+}
