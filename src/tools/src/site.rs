@@ -241,7 +241,7 @@ impl Site {
             SiteCommand::Refused(inquiry) => status::refused(&inquiry).await?,
             SiteCommand::Resume { named, trust: true, .. } => named.resume("?lost=trust").await?,
             SiteCommand::Resume { named, discard: true, .. } => {
-                named.resume("?lost=discard").await?
+                named.resume("?lost=discard").await?;
             }
             SiteCommand::Resume { named, .. } => named.resume("").await?,
             SiteCommand::Revoke(Named { site, target }) => {
