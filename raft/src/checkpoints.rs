@@ -13,11 +13,11 @@ use openraft::Raft;
 use openraft::async_runtime::WatchReceiver as _;
 use roost_storage::log::Log;
 use roost_storage::store::{AppliedState, Chore, LogTail, Quiet, Schedule, Store};
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::host;
 use crate::jobs::{self, Job, Jobs};
+use crate::pressure::Pressure;
 use crate::purge::{LogStart, Purge};
 use crate::state_machine::StateMachine;
 use crate::types::{NodeId, TypeConfig};
@@ -57,7 +57,7 @@ pub(crate) async fn run(
     mut purge: Purge,
     log_start: LogStart,
 ) {
-    let mut pressure = watch_pressure(store.clone());
+    let mut pressure = Pressure::watch(store.clone());
     let (started, mut tidied) = (Instant::now(), Instant::now());
     // The log's tail at the last checkpoint that openraft was given. Others, such as a backup's, purge nothing.
     let mut covered = LogTail { entries: entries(&store.checkpoint_state()), bytes: 0 };
@@ -65,7 +65,7 @@ pub(crate) async fn run(
     loop {
         let has_memory_pressure = tokio::select! {
             biased;
-            signal = pressure.recv() => match signal {
+            signal = pressure.next() => match signal {
                 Some(()) => true,
                 None => return,
             },
@@ -150,24 +150,4 @@ fn tidy(store: &Store, log: &Log, is_scarce: bool) {
     {
         store.fail(&fault);
     }
-}
-
-/// The store's blocking wait, as a channel. The thread ends with the store or the receiver.
-fn watch_pressure(store: Arc<Store>) -> mpsc::Receiver<()> {
-    let (sender, receiver) = mpsc::channel(1);
-    if host::is_simulated() {
-        // Such a store relieves its pressure itself.
-        host::spawn(async move { sender.closed().await });
-        return receiver;
-    }
-    std::thread::spawn(move || {
-        while store.wait_for_pressure() {
-            // No further signal is needed until the checkpoint has relieved the pressure.
-            if sender.blocking_send(()).is_err() {
-                return;
-            }
-            std::thread::sleep(Duration::from_millis(5));
-        }
-    });
-    receiver
 }

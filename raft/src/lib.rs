@@ -38,6 +38,7 @@ pub mod wire;
 
 mod pacing;
 mod precedence;
+mod pressure;
 mod purge;
 
 pub mod network;
