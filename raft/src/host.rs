@@ -13,6 +13,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use roost_storage::background;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
@@ -76,6 +77,18 @@ pub async fn run_blocking<T: Send + 'static>(
 ) -> io::Result<T> {
     let done = on_thread(Box::new(move || Box::new(work()))).await?;
     Ok(*done.downcast().expect("it is what the work gave"))
+}
+
+/// Runs work that may block on this thread. A runtime's worker first hands its other tasks to another one.
+pub fn in_place<T>(work: impl FnOnce() -> T) -> T {
+    // The main thread is no worker, and may run a `LocalSet`, which forbids a handover.
+    if Handle::try_current().is_ok_and(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread)
+        && std::thread::current().name() != Some("main")
+    {
+        tokio::task::block_in_place(work)
+    } else {
+        work()
+    }
 }
 
 type AnyResult = Box<dyn Any + Send>;

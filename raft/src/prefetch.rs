@@ -80,27 +80,22 @@ pub async fn read_all(store: &Arc<Store>, reads: Vec<ColdRead>) -> io::Result<()
     threads.try_collect().await
 }
 
-/// Reads what an entry needs. Returns whether that was quick, so that the cache still has all of it.
-///
-/// If the reads wait for the disk, it also reads what the entries behind it in the log need, whether or not they are committed.
+/// Reads what an entry needs, and what the entries behind it in the log need, whether or not they are committed.
 pub(crate) async fn for_entry(
     store: &Arc<Store>,
     log: Option<Arc<Log>>,
     entry: &Entry,
-) -> io::Result<bool> {
+) -> io::Result<()> {
     let (first, next) = (encode_entry(entry), entry.log_id.index() + 1);
     let shared = Arc::clone(store);
-    let rest = host::run_blocking(move || {
-        if shared.read_for(&mut Upcoming::of(entry_payload(&first)), while_fast()) {
-            return None;
-        }
+    let listed = host::run_blocking(move || {
         // An error here is a truncation, or is found again when the entry is applied.
         let later = log.and_then(|log| log.read(next, u64::MAX, LOOKAHEAD_BYTES).ok());
         let entries = std::iter::once(&first).chain(later.iter().flatten());
         let mut upcoming = Upcoming::of(entries.filter_map(entry_payload));
-        Some((shared.reads_for(&mut upcoming), upcoming))
+        (shared.reads_for(&mut upcoming), upcoming)
     });
-    let Some((mut reads, mut upcoming)) = rest.await? else { return Ok(true) };
+    let (mut reads, mut upcoming) = listed.await?;
     for _ in 0..MAX_ROUNDS {
         if reads.is_empty() {
             break;
@@ -110,11 +105,11 @@ pub(crate) async fn for_entry(
         (reads, upcoming) =
             host::run_blocking(move || (store.reads_for(&mut upcoming), upcoming)).await?;
     }
-    Ok(false)
+    Ok(())
 }
 
 /// Permits one read after another, until too many were slow. Some are because the thread has waited for a CPU.
-fn while_fast() -> impl FnMut() -> bool {
+pub(crate) fn while_fast() -> impl FnMut() -> bool {
     let (mut previous, mut reads, mut slow) = (None::<Instant>, 0, 0);
     move || {
         let now = Instant::now();

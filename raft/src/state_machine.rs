@@ -2,7 +2,7 @@
 //!
 //! Entries are applied in order. Small ones are applied inline, since a thread switch would cost more. Large ones go to
 //! a dedicated thread (`applier`), as do all while the store is at its memory limit and awaits a checkpoint. An entry
-//! whose records are only on the disk first has them [prefetched](crate::prefetch). The state is updated before anyone is
+//! whose records wait for the disk first has them [prefetched](crate::prefetch). The state is updated before anyone is
 //! notified: first the store, then the applied index, the observer, and the proposer's reply.
 
 use std::collections::VecDeque;
@@ -105,14 +105,23 @@ impl StateMachine {
         self.source.store()
     }
 
-    /// Applies the first entry. Unless it `is_prefetched`, returns `false` instead if it needs the disk.
+    /// Applies the first entry. Unless it `is_prefetched`, returns `false` instead if its reads are slow.
     fn apply_first(&self, chunk: &mut Chunk, is_prefetched: bool) -> Result<bool, Fault> {
         let Some((entry, _)) = chunk.front() else { return Ok(false) };
         let index = entry.log_id.index();
         let ended = self.timeline.begin(Step::Apply, index..=index);
-        let applied = with_payload(entry, |position, payload| match is_prefetched {
-            true => self.store().apply(position, payload).map(Some),
-            false => self.store().apply_from_memory(position, payload),
+        let store = self.store();
+        let applied = with_payload(entry, |position, payload| {
+            if is_prefetched {
+                return store.apply(position, payload).map(Some);
+            }
+            match store.try_apply(position, payload, || false)? {
+                // On this thread, whose CPU then has the records cached.
+                None => {
+                    host::in_place(|| store.try_apply(position, payload, prefetch::while_fast()))
+                }
+                applied => Ok(applied),
+            }
         });
         let Some(applied) = applied? else { return Ok(false) };
         ended();
@@ -124,8 +133,8 @@ impl StateMachine {
         Ok(true)
     }
 
-    /// Applies the leading entries that are fast and cannot block.
-    fn apply_inline(&self, chunk: &mut Chunk, mut is_prefetched: bool) -> Result<Pause, Fault> {
+    /// Applies the leading entries that are fast.
+    fn apply_inline(&self, chunk: &mut Chunk) -> Result<Pause, Fault> {
         let mut bytes = 0;
         while let Some((entry, _)) = chunk.front() {
             if let EntryPayload::Normal(proposal) = &entry.payload {
@@ -134,7 +143,7 @@ impl StateMachine {
             if bytes > INLINE_BYTES || !self.store().has_room() {
                 break;
             }
-            if !self.apply_first(chunk, std::mem::take(&mut is_prefetched))? {
+            if !self.apply_first(chunk, false)? {
                 return Ok(Pause::Prefetch);
             }
         }
@@ -221,13 +230,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(chunk) = chunks.next().await {
             let mut chunk = chunk.into_iter().collect::<io::Result<Chunk>>()?;
             let _step = self.activity.begin();
-            let mut pause = self.apply_inline(&mut chunk, false)?;
+            let mut pause = self.apply_inline(&mut chunk)?;
             while let Some((entry, _)) = chunk.front() {
                 let (is_cold, left) = (pause == Pause::Prefetch, chunk.len());
                 if is_cold {
-                    let is_cached =
-                        prefetch::for_entry(self.store(), self.log.clone(), entry).await?;
-                    pause = self.apply_inline(&mut chunk, is_cached)?;
+                    prefetch::for_entry(self.store(), self.log.clone(), entry).await?;
+                    pause = self.apply_inline(&mut chunk)?;
                 }
                 if chunk.len() == left {
                     let machine = self.clone();

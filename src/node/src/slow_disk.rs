@@ -18,7 +18,6 @@ use roost_storage::activity::Activity;
 use roost_storage::engine::{
     Change, Compacted, Direction, Engine, EngineSnapshot, Feed, Goal, IsLost, Visitor,
 };
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::time::timeout;
 
 /// Probe interval of a disk without writes. An idle node probes once a minute.
@@ -63,23 +62,10 @@ struct Guarded {
     engine: Arc<dyn Engine>,
 }
 
-impl Guarded {
-    fn read<T>(&self, read: impl FnOnce(&dyn Engine) -> T) -> T {
-        // The main thread is no worker, and may run a `LocalSet`, which forbids a handover.
-        if Handle::try_current().is_ok_and(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread)
-            && std::thread::current().name() != Some("main")
-        {
-            tokio::task::block_in_place(|| read(&*self.engine))
-        } else {
-            read(&*self.engine)
-        }
-    }
-}
-
 // Writes and snapshots run on threads of their own. `scan` and `scan_back` call `visit`.
 impl Engine for Guarded {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        self.read(|engine| engine.get(key))
+        host::in_place(|| self.engine.get(key))
     }
 
     fn visit(
@@ -89,11 +75,11 @@ impl Engine for Guarded {
         direction: Direction,
         visitor: &mut Visitor<'_>,
     ) -> Result<(), Fault> {
-        self.read(|engine| engine.visit(start, end, direction, visitor))
+        host::in_place(|| self.engine.visit(start, end, direction, visitor))
     }
 
     fn disk_bytes(&self) -> Result<u64, Fault> {
-        self.read(|engine| engine.disk_bytes())
+        host::in_place(|| self.engine.disk_bytes())
     }
 
     fn snapshot(&self) -> Option<Box<dyn EngineSnapshot>> {

@@ -20,14 +20,18 @@ const ENTRY_BYTES: usize = 160;
 const REUSED_SHARE: f64 = 0.5;
 
 thread_local! {
-    /// During a dry run, the reads that the cache has lacked.
-    static LACKING: RefCell<Option<Vec<Read>>> = const { RefCell::new(None) };
-    /// Says whether a dry run may read the next key after all.
-    static PERMIT: RefCell<Option<Permit>> = const { RefCell::new(None) };
+    static DRY_RUN: RefCell<Option<DryRun>> = const { RefCell::new(None) };
     static ENGINE_READS: Cell<u64> = const { Cell::new(0) };
 }
 
-type Permit = Box<dyn FnMut() -> bool>;
+/// Says whether a dry run may make the next read after all.
+pub(crate) type Permit = Box<dyn FnMut() -> bool>;
+
+struct DryRun {
+    permit: Permit,
+    /// The reads that the cache has lacked, and that were not permitted.
+    lacking: Vec<Read>,
+}
 
 /// One read from the engine.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,44 +51,33 @@ pub(crate) struct Range {
 
 /// Runs lookups that must not wait for the engine. Those that would wait fail instead, and their reads are returned.
 pub(crate) fn dry_run(lookups: impl FnOnce()) -> Vec<Read> {
+    dry_run_with(Box::new(|| false), lookups)
+}
+
+/// Like [`dry_run`], but makes and caches the reads that are permitted.
+pub(crate) fn dry_run_with(permit: Permit, lookups: impl FnOnce()) -> Vec<Read> {
     /// Ends the dry run, even after a panic.
     struct End;
 
     impl Drop for End {
         fn drop(&mut self) {
-            LACKING.take();
+            DRY_RUN.take();
         }
     }
 
     let _end = End;
-    LACKING.set(Some(Vec::new()));
+    DRY_RUN.set(Some(DryRun { permit, lacking: Vec::new() }));
     lookups();
-    LACKING.take().unwrap_or_default()
+    DRY_RUN.take().map(|run| run.lacking).unwrap_or_default()
 }
 
-/// Lets the dry runs of `work` read and cache each key for which `permit` returns `true`.
-pub(crate) fn permitting<T>(permit: Permit, work: impl FnOnce() -> T) -> T {
-    /// Ends the permission, even after a panic.
-    struct End;
-
-    impl Drop for End {
-        fn drop(&mut self) {
-            PERMIT.take();
-        }
-    }
-
-    let _end = End;
-    PERMIT.set(Some(permit));
-    work()
-}
-
-pub(super) fn is_permitted() -> bool {
-    PERMIT.with_borrow_mut(|permit| permit.as_mut().is_some_and(|permit| permit()))
+pub(super) fn is_dry_run() -> bool {
+    DRY_RUN.with_borrow(Option::is_some)
 }
 
 /// How many reads this thread's dry run has lacked so far.
 pub(crate) fn count_lacking() -> usize {
-    LACKING.with_borrow(|all| all.as_ref().map_or(0, Vec::len))
+    DRY_RUN.with_borrow(|run| run.as_ref().map_or(0, |run| run.lacking.len()))
 }
 
 /// How often this thread has read from an engine.
@@ -92,9 +85,10 @@ pub(crate) fn engine_reads() -> u64 {
     ENGINE_READS.get()
 }
 
-/// Call before reading from the engine. Fails in a dry run.
+/// Call before reading from the engine. Fails in a dry run that does not permit it.
 pub(super) fn admit(read: impl FnOnce() -> Read) -> Result<(), Fault> {
-    if LACKING.with_borrow_mut(|all| all.as_mut().map(|all| all.push(read()))).is_some() {
+    let refuse = |run: &mut DryRun| (!(run.permit)()).then(|| run.lacking.push(read()));
+    if DRY_RUN.with_borrow_mut(|run| run.as_mut().and_then(refuse)).is_some() {
         return Err(Fault::Misuse(String::new()));
     }
     ENGINE_READS.set(ENGINE_READS.get() + 1);

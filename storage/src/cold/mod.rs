@@ -46,7 +46,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use xxhash_rust::xxh3::xxh3_128;
 
 use self::cache::{ChangedKeys, ReadCache};
-pub(crate) use self::cache::{Read, count_lacking, dry_run, engine_reads, permitting};
+pub(crate) use self::cache::{Permit, Read, count_lacking, dry_run, dry_run_with, engine_reads};
 use self::copy::RecoveryCopy;
 pub(crate) use self::copy::can_rebuild;
 use self::file::{FileKind, Head, Reader};

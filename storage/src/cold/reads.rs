@@ -21,9 +21,7 @@ impl Cold {
         if let Some(value) = self.cache.value(key) {
             return Ok(value);
         }
-        if !cache::is_permitted() {
-            cache::admit(|| Read::Key(key.to_vec()))?;
-        }
+        cache::admit(|| Read::Key(key.to_vec()))?;
         let epoch = self.cache.epoch();
         let value = self.engine.get(&key::stored(self.shard, key))?.map(Bytes::from);
         if is_cached {
@@ -47,18 +45,29 @@ impl Cold {
         self.pairs(&Range { start: start.to_vec(), end: end.to_vec(), limit, is_descending: true })
     }
 
+    /// Caches only what is read ahead of its use.
     fn pairs(&self, range: &Range) -> Result<Vec<Pair>, Fault> {
+        self.pairs_with(range, cache::is_dry_run())
+    }
+
+    fn pairs_with(&self, range: &Range, is_cached: bool) -> Result<Vec<Pair>, Fault> {
         self.check_running()?;
         if let Some(pairs) = self.cache.range(range) {
             return Ok(pairs.to_vec());
         }
         cache::admit(|| Read::Range(range.clone()))?;
+        let epoch = self.cache.epoch();
         let (start, end) = self.stored_range(&range.start, &range.end);
         let pairs = match range.is_descending {
             true => self.engine.scan_back(&start, &end, range.limit)?,
             false => self.engine.scan(&start, &end, range.limit)?,
         };
-        Ok(pairs.into_iter().map(|(stored, value)| (key::bare(&stored).to_vec(), value)).collect())
+        let pairs: Vec<Pair> =
+            pairs.into_iter().map(|(stored, value)| (key::bare(&stored).to_vec(), value)).collect();
+        if is_cached {
+            self.cache.add_range(epoch, range.clone(), pairs.clone());
+        }
+        Ok(pairs)
     }
 
     /// About how many reads can be made ahead of their use.
@@ -68,12 +77,10 @@ impl Cold {
 
     /// Makes a read, and caches its result.
     pub(crate) fn prefetch(&self, read: &Read) -> Result<(), Fault> {
-        let epoch = self.cache.epoch();
         match read {
-            Read::Key(key) => drop(self.get_with(key, true)?),
-            Read::Range(range) => self.cache.add_range(epoch, range.clone(), self.pairs(range)?),
+            Read::Key(key) => self.get_with(key, true).map(drop),
+            Read::Range(range) => self.pairs_with(range, true).map(drop),
         }
-        Ok(())
     }
 
     /// Up to `limit` keys with `start <= key < end`, ascending, without their values.

@@ -95,7 +95,7 @@ pub use self::types::{
     Times,
 };
 use crate::Fault;
-use crate::cold::{Cold, engine_reads};
+use crate::cold::{Cold, Permit, engine_reads};
 pub use crate::cold::{INCOMING_PREFIX, Spool};
 use crate::command::Batch;
 use crate::conversations::{ConversationRecord, ConversationSummary};
@@ -209,15 +209,15 @@ impl Store {
     /// A [`Fault`] of the cold tier or an entry that does not decode or follow; [`Fault::Stopped`]
     /// after any of them, and after [`Store::stop`].
     pub fn apply(&self, position: LogPosition, payload: Payload<'_>) -> Result<Applied, Fault> {
-        self.apply_if(position, payload, |_, _| true).map(Option::unwrap_or_default)
+        self.apply_if(position, payload, None).map(Option::unwrap_or_default)
     }
 
-    /// Applies an entry, unless it is a batch that is not ready.
+    /// Applies an entry. With a permit, a batch must be [ready](prefetch::is_ready).
     fn apply_if(
         &self,
         position: LogPosition,
         payload: Payload<'_>,
-        is_ready: fn(&mut Tx<'_>, &Batch) -> bool,
+        permit: Option<Permit>,
     ) -> Result<Option<Applied>, Fault> {
         self.health.check_serving()?;
         let mut ledger = self.applier.lock();
@@ -226,7 +226,12 @@ impl Store {
         // Before `applier` is let go of, whatever the reason: no checkpoint may take a batch's first half.
         let half_done = AbortGuard::arm(|| self.fail_applying());
         let (mut tx, reads_before) = (self.begin(&mut ledger), engine_reads());
-        let dirty_before = tx.hot.active.bytes;
+        let (dirty_before, mut prefetched) = (tx.hot.active.bytes, 0);
+        let is_ready = |tx: &mut Tx<'_>, batch: &Batch| {
+            let is_ready = permit.is_none_or(|permit| prefetch::is_ready(tx, batch, permit));
+            prefetched = engine_reads() - reads_before;
+            is_ready
+        };
         let applied =
             apply::check_position(tx.ledger.state.applied, position, self.options.index_gaps)
                 .and_then(|()| apply::entry(&mut tx, position, payload, is_ready))
@@ -237,7 +242,8 @@ impl Store {
         }
         drop(tx);
         self.records_read.fetch_add(ledger.read.take(), Ordering::Relaxed);
-        self.missed.fetch_add(engine_reads() - reads_before, Ordering::Relaxed);
+        self.prefetched.fetch_add(prefetched, Ordering::Relaxed);
+        self.missed.fetch_add(engine_reads() - reads_before - prefetched, Ordering::Relaxed);
         half_done.ended();
         drop(ledger);
         // Woken only now: the lock would be handed to that thread, of low priority, before the next batch.

@@ -137,17 +137,24 @@ fn message(
 
 /// What a sender's first message in a generation loads, also if it creates a direct conversation.
 fn first_send(tx: &Tx<'_>, sender: &UserId, id: &ConversationId, peer: Option<&UserId>) {
-    let _ = (tx.head(id), tx.stored_user(sender), tx.deletion(sender), recipients(tx, id));
+    let deletion = |user: &UserId| {
+        if tx.ledger.is_deleting != Some(false) || user.may_be_successor() {
+            let _ = tx.deletion(user);
+        }
+    };
+    let _ = (tx.head(id), tx.stored_user(sender), recipients(tx, id));
     let _ = consent::stored(tx, id, sender);
+    deletion(sender);
     if id.is_direct()
         && let Ok(MemberSet::Inline(members)) = tx.member_set(id)
     {
-        members.keys().for_each(|member| drop(tx.deletion(member)));
+        members.keys().for_each(deletion);
     }
     let role = tx.membership(sender, id).map(|it| it.map(|membership| membership.role));
     if matches!(role, Ok(Some(Role::Member | Role::Admin | Role::Owner))) {
         return;
     }
+    let _ = tx.deletion(sender);
     match peer {
         Some(peer) => {
             let _ = (tx.stored_user(peer), tx.deletion(peer), tx.membership(peer, id));

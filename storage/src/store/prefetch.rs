@@ -5,13 +5,11 @@
 //! pass makes them itself. All of this only fills a cache:
 //! `apply` reads whatever is still missing, and has the same result.
 
-use std::cell::Cell;
-use std::rc::Rc;
 use std::sync::atomic::Ordering;
 
 use super::tx::Tx;
 use super::{Applied, Payload, Store, View, needs};
-use crate::cold::{Read, count_lacking, dry_run, permitting};
+use crate::cold::{Permit, Read, count_lacking, dry_run, dry_run_with};
 use crate::command::{Batch, Command};
 use crate::model::LogPosition;
 use crate::{Fault, codec};
@@ -54,43 +52,18 @@ pub struct ColdReadCounts {
 }
 
 impl Store {
-    /// Like [`Self::apply`], but does nothing and returns `None` if the entry needs a read that can be prefetched.
+    /// Like [`Self::apply`], but first makes the entry's reads, for as long as `may_read` allows. That takes one pass over the
+    /// lookups, where the rounds take three or more. If a read is left, it applies nothing and returns `None`.
     ///
     /// # Errors
     /// Those of [`Self::apply`].
-    pub fn apply_from_memory(
+    pub fn try_apply(
         &self,
         position: LogPosition,
         payload: Payload<'_>,
+        may_read: impl FnMut() -> bool + 'static,
     ) -> Result<Option<Applied>, Fault> {
-        self.apply_if(position, payload, |tx, batch| {
-            let mut until_one_lacks = |_, look_up: &mut dyn FnMut()| {
-                if count_lacking() == 0 {
-                    look_up();
-                }
-            };
-            lacking(tx, batch, &mut until_one_lacks).is_empty()
-        })
-    }
-
-    /// Like [`Self::reads_for`], but makes the reads itself while `may_read` allows. Returns whether none is left.
-    ///
-    /// That takes one pass over the lookups, where the rounds take three or more.
-    pub fn read_for(
-        &self,
-        upcoming: &mut Upcoming,
-        mut may_read: impl FnMut() -> bool + 'static,
-    ) -> bool {
-        let count = Rc::new(Cell::new(0));
-        let made = Rc::clone(&count);
-        let permit = move || {
-            let is_permitted = may_read();
-            made.update(|made| made + u64::from(is_permitted));
-            is_permitted
-        };
-        let left = permitting(Box::new(permit), || self.reads_for(upcoming));
-        self.prefetched.fetch_add(count.get(), Ordering::Relaxed);
-        left.is_empty()
+        self.apply_if(position, payload, Some(Box::new(may_read)))
     }
 
     /// The next reads that these entries need. It skips the commands that needed none before. Waits for an entry that is being applied.
@@ -106,13 +79,18 @@ impl Store {
                 break;
             }
             kept += 1;
-            reads.append(&mut lacking(&mut tx, batch, &mut |index, look_up| {
-                let before = count_lacking();
-                if open[index] {
-                    look_up();
-                }
-                open[index] = count_lacking() > before;
-            }));
+            reads.append(&mut lacking(
+                &mut tx,
+                batch,
+                Box::new(|| false),
+                &mut |index, look_up| {
+                    let before = count_lacking();
+                    if open[index] {
+                        look_up();
+                    }
+                    open[index] = count_lacking() > before;
+                },
+            ));
         }
         upcoming.entries.truncate(kept);
         let reads = distinct(reads);
@@ -156,13 +134,24 @@ impl Store {
     }
 }
 
+/// Whether memory has all that a batch needs, after the reads that are permitted.
+pub(super) fn is_ready(tx: &mut Tx<'_>, batch: &Batch, permit: Permit) -> bool {
+    let mut until_one_lacks = |_, look_up: &mut dyn FnMut()| {
+        if count_lacking() == 0 {
+            look_up();
+        }
+    };
+    lacking(tx, batch, permit, &mut until_one_lacks).is_empty()
+}
+
 fn lacking(
     tx: &mut Tx<'_>,
     batch: &Batch,
+    permit: Permit,
     select: &mut dyn FnMut(usize, &mut dyn FnMut()),
 ) -> Vec<Read> {
     let counted = tx.ledger.read.get();
-    let reads = dry_run(|| needs::look_up(tx, batch, select));
+    let reads = dry_run_with(permit, || needs::look_up(tx, batch, select));
     tx.ledger.read.set(counted);
     reads
 }

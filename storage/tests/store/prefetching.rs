@@ -44,7 +44,7 @@ fn wake_group_of(members: usize) {
     for node in [node, restored] {
         let (store, payload) = (&node.store, Payload::Batch(&bytes));
         let mut rounds = Vec::new();
-        while store.apply_from_memory(node.next(), payload).unwrap().is_none() {
+        while store.try_apply(node.next(), payload, || false).unwrap().is_none() {
             let reads = store.reads_for(&mut Upcoming::of([payload]));
             reads.iter().for_each(|read| store.prefetch(read));
             rounds.push(reads.len());
@@ -73,7 +73,7 @@ fn a_backlog_that_needs_more_than_a_small_cache_holds_is_not_read_again_and_agai
         let copy = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
         let (store, mut position) = (&copy.store, node.next());
         for (index, entry) in entries.iter().enumerate() {
-            if store.apply_from_memory(position, Payload::Batch(entry)).unwrap().is_none() {
+            if store.try_apply(position, Payload::Batch(entry), || false).unwrap().is_none() {
                 let later = entries[index..].iter().take(lookahead);
                 let mut upcoming = Upcoming::of(later.map(|it| Payload::Batch(it)));
                 for _ in 0..6 {
@@ -100,15 +100,9 @@ fn one_pass_reads_all_that_a_send_needs_as_far_as_it_is_permitted() {
     let bytes = codec::encode_batch(&Batch { at_ms: 1, commands }).unwrap();
     let (store, payload) = (&node.store, Payload::Batch(&bytes));
     let mut permits = 0..2;
-    assert!(!store.read_for(&mut Upcoming::of([payload]), move || permits.next().is_some()));
+    let may_read = move || permits.next().is_some();
+    assert!(store.try_apply(node.next(), payload, may_read).unwrap().is_none());
     assert_eq!(store.cold_reads().prefetched, 2);
-    // A range is never read in that pass.
-    let mut upcoming = Upcoming::of([payload]);
-    store.read_for(&mut upcoming, || true);
-    let ranges = store.reads_for(&mut upcoming);
-    assert!(ranges.iter().all(|it| format!("{it:?}").contains("Range")), "{ranges:?}");
-    ranges.iter().for_each(|read| store.prefetch(read));
-    assert!(store.read_for(&mut Upcoming::of([payload]), || false));
-    store.apply(node.next(), payload).unwrap();
+    assert!(store.try_apply(node.next(), payload, || true).unwrap().is_some());
     assert_eq!(store.cold_reads().missed, 0);
 }

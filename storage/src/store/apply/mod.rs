@@ -20,7 +20,7 @@ pub(super) fn entry(
     tx: &mut Tx<'_>,
     position: LogPosition,
     payload: Payload<'_>,
-    is_ready: fn(&mut Tx<'_>, &Batch) -> bool,
+    is_ready: impl FnOnce(&mut Tx<'_>, &Batch) -> bool,
 ) -> Result<Option<Applied>, Fault> {
     let mut outcomes = Vec::new();
     match payload {
