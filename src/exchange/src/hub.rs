@@ -35,7 +35,8 @@ pub trait Profiles {
 pub fn count((name, site): (&SiteId, &Site), call: &Call) -> Option<Command> {
     let (gap, told) = site.gap.zip(call.gap).filter(|(gap, told)| gap.matches(told))?;
     let is_news = told.messages? == 0 || gap.messages.is_none();
-    is_news.then(|| Command::Site { site: name.clone(), change: Box::new(SiteChange::Count(told)) })
+    let change = SiteChange::Count { key: site.key?, told };
+    is_news.then(|| Command::Site { site: name.clone(), change: Box::new(change) })
 }
 
 /// Refuses the call of a paused site. Until its gap is settled, no state goes down, and requests wait for the site to know the choice.

@@ -22,6 +22,7 @@ use crate::messages::{Message, NOTICE_TYPE};
 use crate::model::{ConversationId, SiteId, UserId};
 use crate::store::View;
 use crate::store::apply::restored;
+use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::users::query::DeletionLookup as _;
 
@@ -49,7 +50,7 @@ pub enum Choice {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     pub cutoff: Cutoff,
-    /// How many the site has; `None` until it has said so.
+    /// How many the site has, less those that have returned; `None` until it has said so.
     pub messages: Option<u64>,
     pub choice: Option<Choice>,
 }
@@ -69,6 +70,11 @@ impl Gap {
         // The ledger already has the time of the restore's own entry.
         let own = Cutoff { at_ms: tx.hot.state.now_ms, next_number: restored::next_number(tx)? };
         Ok(Self { cutoff: open.map_or(own, |it| it.cutoff), messages: None, choice: None })
+    }
+
+    /// The gap without its count and the choice, which the site and the administrator must give again.
+    pub(super) fn reopened(self) -> Self {
+        Self { messages: None, choice: None, ..self }
     }
 
     /// Whether both are about one restore and one choice.
@@ -105,13 +111,31 @@ pub(super) fn record_count(site: &mut Site, told: Gap) {
     }
 }
 
-/// Stores a trusted site's copy at the hub, unless the hub has it. A deletion since the restore still holds.
+/// Takes a message back from a trusted site. A site that brings more than it has counted needs a new choice.
 pub(super) fn recover(
+    tx: &mut Tx<'_>,
+    (name, site): (&SiteId, Site),
+    written: (&UserId, &ConversationId, u64),
+    message: Recovered,
+) -> Result<(), Refusal> {
+    let gap = site.gap.filter(|it| it.choice == Some(Choice::Trust)).ok_or(Rejection::Changed)?;
+    if rejection_of(store(tx, name, written, message))? == Ok(true) {
+        let gap = match gap.messages {
+            Some(left @ 1..) => Gap { messages: Some(left - 1), ..gap },
+            _ => gap.reopened(),
+        };
+        registry::put(tx, name, &Site { gap: Some(gap), ..site })?;
+    }
+    Ok(())
+}
+
+/// Stores a site's copy at the hub, and returns whether it is new there. A deletion since the restore still holds.
+fn store(
     tx: &mut Tx<'_>,
     site: &SiteId,
     (sender, id, written_at_ms): (&UserId, &ConversationId, u64),
     Recovered { seq, hash, peer, mut content }: Recovered,
-) -> Result<(), Refusal> {
+) -> Result<bool, Refusal> {
     if let Some(peer) = peer
         && tx.head(id)?.is_none()
     {
@@ -120,7 +144,9 @@ pub(super) fn recover(
         require_users(tx, [sender])?;
         open_direct(tx, (sender, id), &peer)?;
     }
-    tx.require_conversation(id)?;
+    let has_restarted = tx.require_conversation(id)?.recreated_after > 0
+        && tx.conversation(id)?.is_some_and(|it| written_at_ms < it.created_at_ms);
+    require(!has_restarted, "its conversation was deleted")?;
     check_not_held(tx, id)?;
     require(registry::has_member(tx, site, id)?, "none of the site's people is a member")?;
     let (at, message) = ((id, &SiteId::hub()), MessageId { place: SiteId::hub(), seq, hash });
@@ -131,7 +157,7 @@ pub(super) fn recover(
         {
             recall(tx, id, &old, old.recalled())?;
         }
-        return Ok(());
+        return Ok(false);
     }
     let deletion = tx.deletion(sender)?;
     require(deletion.as_ref().is_none_or(|it| it.keeps_messages), "its sender was deleted")?;
@@ -150,7 +176,7 @@ pub(super) fn recover(
     let origin = Origin { id: message, written_at_ms: written_at_ms.min(at_ms), is_refused: false };
     let copy = NewCopy { sender: author, origin, content, source: site, at_ms, hidden_to: 0 };
     copies::append(tx, at, copy)?;
-    Ok(())
+    Ok(true)
 }
 
 /// Recalls a site's copy. If another site brings the message back, it arrives as a new one.

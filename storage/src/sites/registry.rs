@@ -120,8 +120,11 @@ pub enum SiteChange {
     Forget,
     /// The site no longer has a file whose bytes the hub awaits.
     Lacks(FileId),
-    /// Records what the site has said about its gap.
-    Count(Gap),
+    /// Records what a call with this credential has said about the gap.
+    Count {
+        key: Secret,
+        told: Gap,
+    },
 }
 
 /// When a person was removed. The record stays until the site is settled after that, since its outbox may have more.
@@ -211,7 +214,12 @@ pub(crate) fn change(tx: &mut Tx<'_>, name: &SiteId, change: SiteChange) -> Resu
             check_size("people in one command", users.len(), MAX_SITE_PEOPLE)?;
             users.iter().try_for_each(|user| remove(tx, name, user))?;
         }
-        SiteChange::Count(told) => gap::record_count(&mut site, told),
+        SiteChange::Count { key, .. } | SiteChange::Contact { key, .. }
+            if site.key != Some(key) =>
+        {
+            return Err(Rejection::Changed.into());
+        }
+        SiteChange::Count { told, .. } => gap::record_count(&mut site, told),
         SiteChange::Resume(choice) => {
             gap::choose(name, &mut site, choice)?;
             (site.lost_since_ms, site.contact.stopped_at_ms) = (None, None);
@@ -222,13 +230,9 @@ pub(crate) fn change(tx: &mut Tx<'_>, name: &SiteId, change: SiteChange) -> Resu
         SiteChange::Revoke => {
             metadata::forget_all(tx, keys::people_of(name))?;
             (site.state, site.invitation, site.key) = (SiteState::Revoked, None, None);
-            // Whoever joins next has not been trusted.
-            site.gap = site.gap.map(|gap| Gap { messages: None, choice: None, ..gap });
+            site.gap = site.gap.map(Gap::reopened);
         }
-        SiteChange::Contact { key, contact, settled } => {
-            if site.key != Some(key) {
-                return Err(Rejection::Changed.into());
-            }
+        SiteChange::Contact { contact, settled, .. } => {
             let stopped_at_ms = contact.stopped_at_ms.or(site.contact.stopped_at_ms);
             site.contact = Contact { stopped_at_ms, ..contact };
             settled.map_or(Ok(()), |settled| settle(tx, name, &mut site, settled))?;
@@ -261,7 +265,8 @@ fn join(
     }
     (site.contact.at_ms, site.contact.stopped_at_ms) = (now.at_ms, None);
     (site.position, site.replays_to_ms) = (position.unwrap_or_default(), site.written_ms);
-    site.key = Some(key);
+    // A choice was about the copy that had the previous credential.
+    (site.key, site.gap) = (Some(key), site.gap.map(Gap::reopened));
     if site.state == SiteState::Invited {
         site.state = SiteState::Joined;
     }

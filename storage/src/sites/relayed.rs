@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::copies::{self, NewCopy};
 use super::registry::{self, Secret, Site, SiteState};
 use super::{
-    Action, Choice, Content, Lost, MessageId, NewGroup, Origin, Outcome, Position, Request, Text,
+    Action, Content, Lost, MessageId, NewGroup, Origin, Outcome, Position, Request, Text,
     advance_logical_time, gap, keys, rejection_of, require,
 };
 use crate::command::{Attempt, Reach, Rejection, Reply};
@@ -67,8 +67,7 @@ pub(crate) fn apply(tx: &mut Tx<'_>, relayed: Relayed) -> Result<Reply, Refusal>
     let position = request.advance(after);
     let Request { user, conversation, at_ms, action, lost } = request;
     if let Action::Recover(message) = action {
-        site.gap.filter(|it| it.choice == Some(Choice::Trust)).ok_or(Rejection::Changed)?;
-        let _ = rejection_of(gap::recover(tx, &name, (&user, &conversation, at_ms), message))?;
+        gap::recover(tx, (&name, site), (&user, &conversation, at_ms), message)?;
         return Ok(Reply::Done);
     }
     let writer = Writer { site: (&name, &site), user: &user, id: &conversation, at_ms };

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use roost_exchange::hub::Profiles as _;
 use roost_exchange::{Answer, Call};
+use roost_storage::conversations::Existence;
 use roost_storage::messages::{HistoryRange, Message, NOTICE_TYPE};
 use roost_storage::model::{ConversationId, SiteId, UserId};
 use roost_storage::reactions::Reacting;
@@ -128,7 +129,12 @@ impl World {
         let mut copies = stored(&self.hub, conversation);
         copies.retain(|it| MessageId::of(it, &SiteId::hub()) == id);
         let people = self.hub.view(|view| view.site_people(&self.sites[site].name));
-        let is_due = !self.members_among(&people, conversation).is_empty()
+        let record = self.hub.view(|view| view.conversation(conversation));
+        let has_restarted = record.is_some_and(|it| {
+            matches!(it.existence, Existence::Renewed { .. }) && request.at_ms < it.created_at_ms
+        });
+        let is_due = !has_restarted
+            && !self.members_among(&people, conversation).is_empty()
             && self
                 .hub
                 .view(|view| Ok(view.has_user(user)? && view.deleted_to_ms(user)?.is_none()));

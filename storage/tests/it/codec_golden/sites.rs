@@ -92,7 +92,7 @@ pub(super) fn values(vectors: &mut Vectors) {
             Contact: SiteChange::Contact { key, contact: CONTACT, settled: Some(MOMENT) },
             Forget: SiteChange::Forget,
             Lacks: SiteChange::Lacks(FileId([7; 16])),
-            Count: SiteChange::Count(GAP),
+            Count: SiteChange::Count { key, told: GAP },
         }
     );
     variants!(

@@ -1,10 +1,10 @@
 //! A hub that is restored from a backup, and the messages that only its sites still have.
 
-use roost_storage::command::{Command, Rejection};
+use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::messages::{Extras, Revision, Target};
 use roost_storage::model::ConversationId;
 use roost_storage::sites::{
-    Action, Choice, Recovered, Relayed, Request, SiteChange, SiteState, Trouble,
+    Action, Choice, Gap, Recovered, Relayed, Request, SiteChange, SiteState, Trouble,
 };
 use roost_storage::users::AccessChange;
 
@@ -16,6 +16,17 @@ impl World {
     fn resume(&mut self, site: usize, choice: Choice) {
         self.change_site(site, SiteChange::Resume(Some(choice))).unwrap();
         (0..30).for_each(|_| self.exchange(site, false));
+    }
+
+    /// The ship claims that the hub has lost this message of Fay's.
+    fn forge(&mut self, id: &ConversationId, seq: u64) -> Result<Reply, Rejection> {
+        let content = Some(Box::default());
+        let action = Action::Recover(Recovered { seq, hash: 9, peer: None, content });
+        let request =
+            Request { user: user("fay"), conversation: id.clone(), at_ms: 0, action, lost: None };
+        let (link, after) = (self.link(0), self.ship().position);
+        let relayed = Relayed { site: link.name, key: link.key, after, request, verdict: None };
+        self.hub.run(Command::FromSite(Box::new(relayed)))
     }
 
     fn lost_count(&self) -> Option<u64> {
@@ -180,23 +191,64 @@ fn many_pages_return_over_a_bad_link_although_the_site_restarts() {
 fn a_site_writes_in_anothers_name_only_while_it_is_trusted_and_where_it_has_a_member() {
     let (mut world, id) = one_lost();
     let ashore = world.group(HUB, "fay", &["gus"]);
-    let forge = |world: &mut World, id: &ConversationId| {
-        let content = Some(Box::default());
-        let action = Action::Recover(Recovered { seq: 9, hash: 9, peer: None, content });
-        let request =
-            Request { user: user("fay"), conversation: id.clone(), at_ms: 0, action, lost: None };
-        let (link, after) = (world.link(0), world.ship().position);
-        let relayed = Relayed { site: link.name, key: link.key, after, request, verdict: None };
-        world.hub.run(Command::FromSite(Box::new(relayed)))
-    };
     for choice in [None, Some(Choice::Discard)] {
         world.change_site(0, SiteChange::Resume(choice)).unwrap();
-        assert_eq!(forge(&mut world, &id), Err(Rejection::Changed));
+        assert_eq!(world.forge(&id, 9), Err(Rejection::Changed));
     }
     world.change_site(0, SiteChange::Resume(Some(Choice::Trust))).unwrap();
-    forge(&mut world, &ashore).unwrap();
+    world.forge(&ashore, 9).unwrap();
     assert!(world.texts(HUB, &ashore).is_empty());
     world.resume(0, Choice::Trust);
-    assert_eq!(forge(&mut world, &id), Err(Rejection::Changed));
+    assert_eq!(world.forge(&id, 9), Err(Rejection::Changed));
     assert_eq!(world.texts(HUB, &id), ["kept", "lost"]);
+}
+
+#[test]
+fn trust_ends_when_a_site_brings_more_than_it_has_counted() {
+    let (mut world, id) = one_lost();
+    (0..3).for_each(|_| world.call());
+    world.change_site(0, SiteChange::Resume(Some(Choice::Trust))).unwrap();
+    assert_eq!(world.lost_count(), Some(1));
+    world.forge(&id, 8).unwrap();
+    world.forge(&id, 8).unwrap();
+    assert_eq!(world.lost_count(), Some(0));
+    world.forge(&id, 9).unwrap();
+    assert_eq!(world.forge(&id, 10), Err(Rejection::Changed));
+    (0..3).for_each(|_| world.call());
+    assert_eq!((world.ship().state, world.lost_count()), (SiteState::Paused, Some(1)));
+}
+
+#[test]
+fn a_copy_that_joins_in_a_trusted_sites_place_is_not_trusted() {
+    let (mut world, _) = one_lost();
+    world.change_site(0, SiteChange::Resume(Some(Choice::Trust))).unwrap();
+    let (old_key, gap) = (world.link(0).key, world.ship().gap.unwrap());
+    let (invitation, key) = ([8; 32], [9; 32]);
+    let invite = SiteChange::Invite { invitation, expires_ms: u64::MAX, warn_after_ms: 1 };
+    world.change_site(0, invite).unwrap();
+    world.change_site(0, SiteChange::Join { invitation, key, position: None }).unwrap();
+    assert_eq!(world.ship().gap.unwrap().choice, None);
+    let told = Gap { messages: Some(0), choice: None, ..gap };
+    let late = world.change_site(0, SiteChange::Count { key: old_key, told });
+    assert_eq!(late, Err(Rejection::Changed));
+}
+
+#[test]
+fn a_chat_that_was_deleted_and_started_again_gets_no_earlier_message_back() {
+    let (mut world, _) = crew();
+    let write = |world: &mut World, text: &str| {
+        let to_ann = Target::User(user("ann"));
+        sent(world.post(HUB, &user("fay"), to_ann, text.to_owned().into(), Extras::default(), None))
+            .0
+    };
+    let id = write(&mut world, "kept");
+    let backup = world.hub.log.len();
+    write(&mut world, "lost");
+    world.converge();
+    world.restore(HUB, backup, false);
+    let delete = Command::DeleteConversation { conversation: id.clone() };
+    world.hub.run(delete).unwrap();
+    write(&mut world, "new");
+    world.resume(0, Choice::Trust);
+    assert_eq!(world.texts(HUB, &id), ["new"]);
 }
