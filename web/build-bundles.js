@@ -49,6 +49,8 @@ for (const [page, maxBytes] of Object.entries(MAX_BYTES)) {
     })
     const text = `/* ${NOTICE} */\n${outputFiles[0].text}`
     writeOrCheck(`bundle/${page}.${extension}`, text)
+    // Of all files, a first visit on a slow link waits longest for this one.
+    if (page === 'team' && extension === 'js') writeOrCheck('bundle/team.js.br', text)
     const address = new RegExp(`"web/bundle/${page}\\.[\\w-]+\\.${extension}"`)
     html = html.replace(address, `"web/bundle/${page}.${hashOf(text)}.${extension}"`)
     bytes += gzipSync(text).length

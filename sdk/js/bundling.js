@@ -2,6 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
 
 export { build } from 'esbuild'
 
@@ -24,11 +25,15 @@ export const COMMON = {
 
 /**
  * Writes a generated file, or with `--check` verifies that the file is current.
+ * One that ends with `.br` is compressed with Brotli.
  * @param {string} path @param {string} text
  */
 export function writeOrCheck(path, text) {
-  if (!process.argv.includes('--check')) writeFileSync(path, text)
-  else if (readFileSync(path, 'utf8') !== text)
+  const [encode, decode] = path.endsWith('.br')
+    ? [brotliCompressSync, brotliDecompressSync]
+    : [String, String]
+  if (!process.argv.includes('--check')) writeFileSync(path, encode(text))
+  else if (String(decode(readFileSync(path))) !== text)
     throw new Error(`${resolve(path)} is stale: run \`npm run bundle\` in sdk/js`)
 }
 

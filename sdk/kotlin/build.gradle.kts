@@ -8,7 +8,7 @@ plugins {
 }
 
 group = "im.roost"
-version = "0.1.5"
+version = "0.2.0"
 
 repositories {
     mavenCentral()

@@ -69,6 +69,24 @@ async fn pages_and_their_assets_are_in_the_binary() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_chats_script_has_the_smallest_encoding_that_is_accepted() {
+    let node = TestNode::start().await;
+    let mut previous = usize::MAX;
+    for (accepted, encoding) in [("br;q=0", None), ("gzip", Some("gzip")), ("gzip, br", Some("br"))]
+    {
+        let script = get(&node, "/web/bundle/team.any.js", &[("accept-encoding", accepted)]).await;
+        assert_eq!(
+            script.headers().get("content-encoding").map(|it| it.to_str().unwrap()),
+            encoding
+        );
+        let bytes = script.bytes().await.unwrap().len();
+        assert!(bytes < previous, "{accepted}: {bytes}");
+        previous = bytes;
+    }
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_bundle_is_immutable_only_under_its_own_hash() {
     let node = TestNode::start().await;
     for path in ["/", "/chat", "/console", "/api"] {

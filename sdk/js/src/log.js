@@ -1,7 +1,7 @@
 // A ring of recent events for a bug report. Callers pass only names of operations and states, codes and numbers.
 
 /** That of package.json. */
-export const VERSION = '0.1.5'
+export const VERSION = '0.2.0'
 
 const MAX_LINES = 500
 /** Anything else might be a user's text, which a store's or a proxy's error can carry. */

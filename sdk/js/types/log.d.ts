@@ -1,5 +1,5 @@
 /** That of package.json. */
-export declare const VERSION = "0.1.5";
+export declare const VERSION = "0.2.0";
 export declare class Log {
     #private;
     /** @param {unknown[]} words */

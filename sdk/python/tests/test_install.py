@@ -72,4 +72,4 @@ def test_it_installs_and_does_its_main_job(
         text=True,
         check=False,
     )
-    assert (done.stdout, done.stderr) == ("['from 0.1.5', 'thanks']\n", "")
+    assert (done.stdout, done.stderr) == ("['from 0.2.0', 'thanks']\n", "")

@@ -18,12 +18,12 @@ use roost_protocol::ErrorCode;
 use super::ApiError;
 use crate::limits::MIN_COMPRESSED_BYTES;
 
-/// Whether a request lists gzip with a weight above zero.
-pub(crate) fn accepts_gzip(headers: &HeaderMap) -> bool {
+/// Whether a request lists an encoding with a weight above zero.
+pub(crate) fn accepts(headers: &HeaderMap, encoding: &str) -> bool {
     let lines = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|line| line.to_str().ok());
     lines.flat_map(|line| line.split(',')).any(|coding| {
         let (name, weight) = coding.split_once(';').unwrap_or((coding, "q=1"));
-        name.trim().eq_ignore_ascii_case("gzip")
+        name.trim().eq_ignore_ascii_case(encoding)
             && weight.bytes().any(|digit| matches!(digit, b'1'..=b'9'))
     })
 }
@@ -36,7 +36,7 @@ pub(crate) fn gzip(content: &[u8], level: Compression) -> io::Result<Vec<u8>> {
 
 /// The middleware. It compresses in place, since a response that waited for a thread would be outside the memory budget.
 pub(super) async fn compress(request: Request, next: Next) -> Result<Response, ApiError> {
-    let is_accepted = accepts_gzip(request.headers());
+    let is_accepted = accepts(request.headers(), "gzip");
     let mut response = next.run(request).await;
     response.headers_mut().append(VARY, HeaderValue::from_static("accept-encoding"));
     let length = response.body().size_hint().exact();

@@ -19,7 +19,7 @@ use roost_service::metrics::as_prometheus_text;
 use utoipa::openapi::ObjectBuilder;
 
 use super::client_address::ClientAddress;
-use super::compression::{accepts_gzip, gzip};
+use super::compression::{accepts, gzip};
 use super::route::{Route, get, group};
 use super::{ApiError, Public, guard, no_such_route};
 use crate::Context;
@@ -122,7 +122,7 @@ async fn openapi(headers: HeaderMap) -> Public {
     static GZIPPED: LazyLock<io::Result<Vec<u8>>> =
         LazyLock::new(|| gzip(super::openapi().as_bytes(), Compression::default()));
     let head = [(CONTENT_TYPE, "application/json"), (VARY, "accept-encoding")];
-    match accepts_gzip(&headers).then(|| GZIPPED.as_deref()) {
+    match accepts(&headers, "gzip").then(|| GZIPPED.as_deref()) {
         Some(Ok(gzipped)) => Public::whole((head, [(CONTENT_ENCODING, "gzip")], gzipped)).await,
         _ => Public::whole((head, super::openapi())).await,
     }

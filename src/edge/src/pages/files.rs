@@ -13,11 +13,12 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::Bytes;
 use rust_embed::{Embed, EmbeddedFile};
 
 use super::gzip;
 use crate::Context;
-use crate::http::compression::accepts_gzip;
+use crate::http::compression::accepts;
 use crate::http::no_such_route;
 use crate::listeners::origin;
 
@@ -140,8 +141,8 @@ async fn serve_file(path: &str, file: Option<EmbeddedFile>, headers: &HeaderMap)
         .get(IF_NONE_MATCH)
         .and_then(|tags| tags.to_str().ok())
         .is_some_and(|tags| tags.contains(&tag));
-    let gzipped = if accepts_gzip(headers) { gzip::of(&file).await } else { None };
-    let tag = if gzipped.is_some() { format!("W/{tag}") } else { tag };
+    let compressed = compressed(path, &file, headers).await;
+    let tag = if compressed.is_some() { format!("W/{tag}") } else { tag };
     let common_headers = [
         (CONTENT_TYPE, content_type(path)),
         (ETAG, &tag),
@@ -152,10 +153,23 @@ async fn serve_file(path: &str, file: Option<EmbeddedFile>, headers: &HeaderMap)
     ];
     if is_cached {
         (StatusCode::NOT_MODIFIED, common_headers).into_response()
-    } else if let Some(gzipped) = gzipped {
-        (common_headers, [(CONTENT_ENCODING, "gzip")], gzipped).into_response()
+    } else if let Some((encoding, content)) = compressed {
+        (common_headers, [(CONTENT_ENCODING, encoding)], content).into_response()
     } else {
         (common_headers, file.data.into_owned()).into_response()
+    }
+}
+
+/// A file's smallest encoding that the client accepts. Brotli is too slow to make here, so only a bundle can have it.
+async fn compressed(
+    path: &str,
+    file: &EmbeddedFile,
+    headers: &HeaderMap,
+) -> Option<(&'static str, Bytes)> {
+    match PageBundles::get(&format!("{path}.br")).filter(|_| accepts(headers, "br")) {
+        Some(brotli) => Some(("br", Bytes::from_owner(brotli.data))),
+        None if accepts(headers, "gzip") => Some(("gzip", gzip::of(file).await?)),
+        None => None,
     }
 }
 
