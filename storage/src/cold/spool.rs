@@ -49,7 +49,7 @@ impl Spool {
                 while let Some(bytes) = last.next().map_err(failed)? {
                     spool.received += bytes.len() as u64;
                 }
-                last.file.set_len(last.at).map_err(failed)?;
+                last.keep_read_records().map_err(failed)?;
                 spool.last = Some(last);
             }
             _ => spool.discard()?,
@@ -191,6 +191,17 @@ impl SpoolFile {
         let record = [&len[..], &frame_checksum(len, &payload).to_le_bytes(), &payload].concat();
         self.file.write_at(self.at, &record)?;
         self.at += record.len() as u64;
+        Ok(())
+    }
+
+    /// Cuts off the rest, and writes these again: a failed sync leaves them readable, but no later sync stores them.
+    fn keep_read_records(&self) -> io::Result<()> {
+        self.file.set_len(self.at)?;
+        for offset in (0..self.at).step_by(MAX_RECORD_BYTES) {
+            let mut bytes = vec![0; (self.at - offset).min(MAX_RECORD_BYTES as u64) as usize];
+            self.file.read_at(offset, &mut bytes)?;
+            self.file.write_at(offset, &bytes)?;
+        }
         Ok(())
     }
 

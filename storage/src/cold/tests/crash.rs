@@ -63,6 +63,23 @@ fn a_spool_resumes_after_any_crash_and_keeps_its_finished_pieces() {
 }
 
 #[test]
+fn a_spool_that_resumes_after_a_failed_sync_outlasts_a_power_cut() {
+    let (snapshot, expected) = foreign_snapshot();
+    for n in 1.. {
+        let node = Node::new();
+        let cold = node.open().unwrap();
+        node.disk.fail_at(node.disk.operations() + n);
+        if spooled(&cold, &snapshot).is_ok() {
+            return assert!(n > 2);
+        }
+        let node = node.crash(CrashPolicy::KeepAll, n);
+        spooled(&node.open().unwrap(), &snapshot).unwrap().commit(SHARD).unwrap();
+        let cold = node.crash(CrashPolicy::LoseUnsynced, n).open().unwrap();
+        assert!(state(&cold) == expected, "operation {n}");
+    }
+}
+
+#[test]
 fn a_stream_gives_the_same_bytes_at_any_offset() {
     let cold = Node::on(MemoryEngine::whole()).open().unwrap();
     cold.checkpoint_of(b"1", (0..40).map(|n| put(&format!("k{n}"), vec![n; 50_000])).collect())
