@@ -35,7 +35,7 @@ metrics! {
         disk_hung: Gauge = "disk_hung",
             "1 while this node does not serve because its disk completes no write";
         prefetched: Counter = "apply_prefetched_reads",
-            "Reads from the store's tables that were made concurrently, before an entry was applied";
+            "Reads from the store's tables that were made before an entry was applied";
         missed: Counter = "apply_missed_reads",
             "Reads from the store's tables that were made one at a time, while an entry was being applied";
     }
