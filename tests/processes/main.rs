@@ -42,4 +42,5 @@ mod upgrade;
 mod released_access;
 mod released_data;
 mod released_features;
+mod released_sites;
 mod replay;

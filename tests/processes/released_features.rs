@@ -27,8 +27,10 @@ const WITH_IMPORTS: &str = "ede8f65";
 const WITH_CORRECTIONS: &str = "3e61fdae";
 /// The first release whose data has permissions, labels, sign-ins, revocations and users' limits.
 const WITH_SIGN_IN: &str = "41973fce";
+/// The first release whose data has a team's features, a hub and a site.
+pub(crate) const WITH_SITES: &str = "0.2.0";
 /// From the oldest to the newest.
-const RELEASES: [&str; 4] = ["40f098e", WITH_IMPORTS, WITH_CORRECTIONS, WITH_SIGN_IN];
+const RELEASES: [&str; 5] = ["40f098e", WITH_IMPORTS, WITH_CORRECTIONS, WITH_SIGN_IN, WITH_SITES];
 
 /// Each release with each engine.
 fn recordings() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -85,7 +87,8 @@ fn assert_contains(found: &Value, recorded: &Value, at: &str) {
             }
         }
         (Value::Array(found), Value::Array(recorded)) if at.rsplit('.').next() == Some("may") => {
-            assert!(found.iter().filter(|it| *it != "mention_all").eq(recorded), "{at}: {found:?}");
+            let is_known = |it: &&Value| *it != "mention_all" || recorded.contains(it);
+            assert!(found.iter().filter(is_known).eq(recorded), "{at}: {found:?}");
         }
         (Value::Array(found), Value::Array(recorded)) if found.len() == recorded.len() => {
             for (index, (found, recorded)) in found.iter().zip(recorded).enumerate() {
@@ -103,8 +106,8 @@ fn remove_expired_reports(response: &mut Value, now_ms: u64) {
     }
 }
 
-/// Repeats the recorded reads under the newest state machine version, and downloads the files.
-fn assert_as_recorded(cluster: &Cluster, recording: &Path) {
+/// Repeats the recorded reads under the newest state machine version.
+pub(crate) fn assert_same_responses(cluster: &Cluster, recording: &Path) {
     eventually("the newest version", || {
         (cluster.status(0)?["rules"] == NEWEST_VERSION).then_some(())
     });
@@ -125,6 +128,11 @@ fn assert_as_recorded(cluster: &Cluster, recording: &Path) {
         remove_expired_reports(&mut recorded, now_ms);
         assert_contains(&found, &recorded, path);
     }
+}
+
+/// Repeats the recorded reads, and downloads the files.
+fn assert_as_recorded(cluster: &Cluster, recording: &Path) {
+    assert_same_responses(cluster, recording);
     let messages = messages(cluster, 0, "cat");
     let files: Vec<_> = messages.iter().filter_map(|it| it["files"].get(0)).collect();
     assert!(!files.is_empty());
@@ -239,12 +247,12 @@ fn assert_relocation_is_remembered(cluster: &Cluster) {
 
 #[test]
 fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
-    open_directories(ENGINES.map(|engine| (WITH_SIGN_IN, engine)));
+    open_directories(ENGINES.map(|engine| (WITH_SITES, engine)));
 }
 
 #[test]
 fn the_directories_of_earlier_releases_open_too() {
-    open_directories(recordings().filter(|(release, _)| *release != WITH_SIGN_IN));
+    open_directories(recordings().filter(|(release, _)| *release != WITH_SITES));
 }
 
 fn open_directories(recordings: impl IntoIterator<Item = (&'static str, &'static str)>) {
@@ -304,7 +312,7 @@ fn full_and_incremental_backups_are_restored_with_their_files() {
 
 #[test]
 fn an_encrypted_backup_is_restored_with_its_file_and_the_clusters_keys() {
-    [WITH_CORRECTIONS, WITH_SIGN_IN].into_iter().for_each(restore_encrypted);
+    [WITH_CORRECTIONS, WITH_SIGN_IN, WITH_SITES].into_iter().for_each(restore_encrypted);
 }
 
 fn restore_encrypted(release: &str) {
@@ -328,7 +336,7 @@ fn restore_encrypted(release: &str) {
 
 #[test]
 fn an_export_is_imported_whole() {
-    [WITH_CORRECTIONS, WITH_SIGN_IN].into_iter().for_each(import_export);
+    [WITH_CORRECTIONS, WITH_SIGN_IN, WITH_SITES].into_iter().for_each(import_export);
 }
 
 fn import_export(release: &str) {

@@ -1,7 +1,6 @@
 """Records the fixtures of tests/processes/released_features.rs with a released binary.
 
-    tests/released/build RELEASE FOLDER
-    PYTHONPATH=tests python3 -B -m released.record_features RELEASE FOLDER/bin/roost
+    PYTHONPATH=tests python3 -B -m released.record_features RELEASE BINARY
 
 Needs `weed` and `rclone`, from conda-forge. data/RELEASE-ENGINE.tar.gz gets:
 
@@ -18,8 +17,12 @@ Needs `weed` and `rclone`, from conda-forge. data/RELEASE-ENGINE.tar.gz gets:
     logouts.json   the logout keys of gus's two devices, one from each half
     erasure.json   the node's erasure status, after one pass
     access.json    tokens that are valid, tokens that are revoked, and unused invitations
+    hub/, site/    two more killed nodes, with a team's features. The site has unsent writes
+    hub.json       their responses to reads, with site.json
+    hooks.json     the paths of the hub's incoming webhooks
 
-The archives of 3e61fdae lack access.json, and all else of record_access.py.
+The archives of 41973fce have nothing after access.json.
+Those of 3e61fdae also lack that, and all else of record_access.py.
 Those of ede8f65 have nothing after imports/, and no features of state machine versions
 above 15. Those of 40f098e also have no bucket, imports or messages with a lifetime.
 """
@@ -40,11 +43,13 @@ from harness.seaweed import Seaweed
 from harness.wire import Api, Device, Json
 from launcher import suspended
 from released.record_access import Access, Provider, write_governed
+from released.record_sites import FUTURE_MS, TEN_YEARS_MS, keep, record_hub_and_site, upload
 
 HERE = Path(__file__).resolve().parent
 CONTENTS = [
     *("node", "backups", "full.json", "latest.json", "bucket", "imports"),
     *("encrypted", "export", "logouts.json", "erasure.json", "access.json"),
+    *("hub", "hub.json", "site", "site.json", "hooks.json"),
 ]
 #: With the owner and the reader, just enough for a stream.
 CHANNEL_MEMBERS = [f"m{number}" for number in range(5_000)]
@@ -52,22 +57,12 @@ CHANNEL_MEMBERS = [f"m{number}" for number in range(5_000)]
 FILE_BYTES = (1 << 20) + 5
 #: Encrypted objects do not compress.
 ENCRYPTED_FILE_BYTES = 20_000
-#: The longest lifetime of a message.
-TEN_YEARS_MS = 3_650 * 86_400_000
 #: Long enough for a busy machine, and for the pause of the leader.
 TIMERS = ("--peer-latency", "1s")
 #: The longest erasure deadline.
 YEAR_MS = 365 * 86_400_000
 #: The time of imported history.
 PAST_MS = 1_500_000_000_000
-#: The year 3000.
-FUTURE_MS = 32_503_680_000_000
-
-
-def upload(api: Api, size: int) -> str:
-    """Uploads `content(size)` of tests/processes/files.rs, and returns its ID."""
-    content = bytes(at % 251 for at in range(size))
-    return str(api.call("POST", "/v1/files?user=ann&name=plan.bin", content)["file"]["id"])
 
 
 def create(api: Api, kind: str, key: str, members: list[str]) -> str:
@@ -387,9 +382,7 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
     (folder / "erasure.json").write_text(json.dumps(api.call("GET", "/v1/erasure")))
     with stalled_relocation(node, bucket, "third"):
         node.kill()
-    for name in ("token.key", "token.pub", "node.toml"):
-        (node.data / name).unlink()
-    node.data.rename(folder / "node")
+    keep(node, folder / "node")
     bucket.rclone("move", ":s3:chat", folder / "bucket/chat")
     bucket.kill()
 
@@ -404,7 +397,8 @@ def main() -> None:
             bucket = Seaweed(Path(folder) / "seaweed")
             with Cluster(binary, Path(folder), 1, "--engine", engine, *TIMERS).running() as cluster:
                 record(cluster, bucket, encrypt=engine == "sled")
-            shrink = "find node -type f -size +1M -exec fallocate --dig-holes {} ;"
+            record_hub_and_site(binary, Path(folder), "--engine", engine, *TIMERS)
+            shrink = "find node hub site -type f -size +1M -exec fallocate --dig-holes {} ;"
             pack = ["tar", "-czSf", f"{HERE}/data/{release}-{engine}.tar.gz", *CONTENTS]
             for command in (shrink.split(), pack):
                 subprocess.run(command, cwd=folder, check=True)

@@ -15,7 +15,7 @@ use super::rig::{Medium, Setup};
 use crate::support::Node;
 
 /// The files in `tests/golden/logs`, and the newest version of each release.
-const RELEASES: [(&str, u32); 1] = [("41973fce", 21)];
+const RELEASES: [(&str, u32); 2] = [("41973fce", 21), ("0.2.0", 22)];
 /// Entries between two checkpoints of a replay.
 const CHECKPOINT_ENTRIES: usize = 40;
 
