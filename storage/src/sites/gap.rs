@@ -208,7 +208,7 @@ impl View<'_> {
         Ok(all)
     }
 
-    /// Reads a conversation backwards, up to a message that the backup has.
+    /// Reads a conversation backwards, up to a message that the backup has, and that had arrived by then.
     fn add_lost(
         &self,
         id: &ConversationId,
@@ -220,7 +220,9 @@ impl View<'_> {
             let page = self.messages_to_copy((id, &record), to.saturating_sub(STEP - 1), to)?;
             for message in page.iter().rev() {
                 match written_at_hub(message) {
-                    Some(ms) if ms <= cutoff.at_ms => return Ok(()),
+                    Some(ms) if ms.max(message.at_ms) <= cutoff.at_ms => return Ok(()),
+                    // It may have returned as the newest, after a refused recall.
+                    Some(ms) if ms <= cutoff.at_ms => {}
                     Some(_) if self.is_recoverable(id, message, now_ms)? => all.push(LostMessage {
                         arrived_ms: message.at_ms,
                         conversation: id.clone(),

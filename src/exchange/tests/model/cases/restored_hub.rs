@@ -1,6 +1,7 @@
 //! A hub that is restored from a backup, and the messages that only its sites still have.
 
-use roost_storage::command::{Command, Rejection, Reply};
+use roost_storage::command::{Actor, Command, Rejection, Reply};
+use roost_storage::members::MuteOrBan;
 use roost_storage::messages::{Extras, Revision, Target};
 use roost_storage::model::ConversationId;
 use roost_storage::sites::{
@@ -251,4 +252,23 @@ fn a_chat_that_was_deleted_and_started_again_gets_no_earlier_message_back() {
     write(&mut world, "new");
     world.resume(0, Choice::Trust);
     assert_eq!(world.texts(HUB, &id), ["new"]);
+}
+
+#[test]
+fn a_message_that_returns_after_a_refused_recall_hides_no_lost_one() {
+    let (mut world, id) = crew();
+    world.say(HUB, "ann", &id, "kept");
+    world.converge();
+    let backup = world.hub.log.len();
+    world.say(HUB, "fay", &id, "lost");
+    world.converge();
+    world.revise(SHIP, &user("ann"), (&id, 1), Revision::Recall).unwrap();
+    let (actor, conversation, payload) = (Actor::Admin, id.clone(), MuteOrBan::Banned { on: true });
+    world.hub.must(Command::Restrain { actor, conversation, user: user("ann"), payload });
+    world.converge();
+    assert_eq!(world.texts(SHIP, &id), ["lost", "kept"]);
+    world.restore(HUB, backup, false);
+    world.resume(0, Choice::Trust);
+    // The ban is lost too, so the repeated recall holds.
+    assert_eq!(world.texts(HUB, &id), ["lost"]);
 }
